@@ -33,6 +33,7 @@ from fencepost.histories.foreign.names import NameMapping
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.time_values import NUMBER, WrittenTime
 from fencepost.histories.formats import read_operations
+from fencepost.histories.formats.interval_times import DOUBTFUL_UNITS
 from fencepost.histories.interpretation.invocations import NO_REAL_TIME, with_invocations
 from fencepost.histories.interpretation.order_fields import MISSING_TIMES, account_for_order
 from fencepost.histories.interpretation.pipeline import interpret_calls
@@ -355,7 +356,8 @@ def _anomalies(
     if not any(what.startswith("failed") for what in (*report.evidence.left_out, *report.evidence.checked)):
         reading.left_out["failed operations"] += sum(call.type == FAIL for call in calls)
     if not needs_real_time(request.model, options):
-        reading.gaps[:] = [gap for gap in reading.gaps if gap not in (NO_REAL_TIME, MISSING_TIMES, _NO_TIMES)]
+        about_time = (NO_REAL_TIME, MISSING_TIMES, DOUBTFUL_UNITS, _NO_TIMES)
+        reading.gaps[:] = [gap for gap in reading.gaps if gap not in about_time]
     data = report.to_json()
     del data["verdict"]
     anomalies = data.pop("anomalies")

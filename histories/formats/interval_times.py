@@ -2,6 +2,8 @@
 
 from collections.abc import Iterable
 from decimal import Decimal
+from itertools import pairwise
+from statistics import median_low
 from typing import Any
 
 from fencepost.histories.foreign.time_names import CALL, DURATION, EVENT, RETURN, SECOND_NS, time_name
@@ -13,6 +15,14 @@ from fencepost.histories.formats.times import checked_fraction, time_of
 _NEVER = (2**63 - 1, 0, -1)
 #: Units differ by a factor of at least 1,000.
 _OTHER_UNIT_RATIO = 1_000
+#: A duration is doubtful if it is this many times the time from the first call to the last.
+_LONG_RATIO = 100
+#: Fewer operations say nothing about units.
+_FEWEST = 3
+DOUBTFUL_UNITS = (
+    "the operations last so long that their two times may have different units, so real-time order was hardly "
+    "checked; give both names a unit, such as start_s and end_ms, or start_s and latency_ms"
+)
 
 
 def time_fields(names: Iterable[str], known: Iterable[str] = ()) -> dict[str, str]:
@@ -42,6 +52,10 @@ class IntervalTimes:
         self._lines = lines
         self._unit_ns: int | None = None
         self._units_differ: bool | None = None
+        #: The operations with two numbers without units, as long as every return is 1,000 times its call.
+        self._far_returns: int | None = 0
+        #: The client, the call and the duration of the operations with a call and a duration without units.
+        self._lengths: list[tuple[str, Any, Any]] = []
 
     def take(self, data: dict[str, Any], names: dict[str, str], number: int) -> tuple[Any, Any]:
         """Remove the call and the return from the fields, and return them. Raises HistoryError.
@@ -51,7 +65,10 @@ class IntervalTimes:
         call, end = data.pop(CALL, None), data.pop(RETURN, None)
         called = self._time(names.get(CALL, CALL), call, number)
         if called is not None and (duration := data.pop(DURATION, None)) is not None:
-            return called, self._after(called, names[DURATION], duration, number)
+            returned = self._after(called, names[DURATION], duration, number)
+            if returned is not None and self._unit_ns is None and self._lines.reading.time_notation == NUMBER:
+                self._lengths.append((repr(data.get("process")), called, returned - called))
+            return called, returned
         if end in _NEVER and end != call:
             return called, None
         call_name, return_name = names.get(CALL, CALL), names.get(RETURN, RETURN)
@@ -64,10 +81,18 @@ class IntervalTimes:
             self._lines.remark(f'"{call_name}" and "{return_name}" are taken to have the same unit')
             if called:
                 self._units_differ = self._units_differ is not False and returned >= _OTHER_UNIT_RATIO * called
+        elif self._far_returns is not None and returned is not None and called:
+            is_far = self._unit_ns is None and returned >= _OTHER_UNIT_RATIO * called > 0
+            self._far_returns = self._far_returns + 1 if is_far else None
         return called, returned
 
     def check_units(self) -> None:
-        """Raise HistoryError if only one end names its unit, and every return is evidently in a smaller one."""
+        """Raise HistoryError if only one end names its unit, and every return is evidently in a smaller one.
+
+        If neither names its unit, the operations may really be that long. That only rules out the verdict valid.
+        """
+        if (self._far_returns or 0) >= _FEWEST or _are_too_long(self._lengths):
+            self._lines.reading.gaps.append(DOUBTFUL_UNITS)
         if self._units_differ:
             raise self._lines.error(
                 f"every return is at least {_OTHER_UNIT_RATIO} times its call, and only one of their names has a unit; "
@@ -105,6 +130,22 @@ class IntervalTimes:
     def _converted(self, name: str, amount: int | Decimal, from_ns: int, to_ns: int, number: int) -> int | Decimal:
         exact = amount * (from_ns // to_ns) if from_ns >= to_ns else Decimal(amount) * from_ns / to_ns
         return checked_fraction(self._lines, number, name, exact)
+
+
+def _are_too_long(lengths: list[tuple[str, Any, Any]]) -> bool:
+    """Return whether most operations outlast all calls by far, or last beyond the next call of their client."""
+    if len(lengths) < _FEWEST:
+        return False
+    calls = [call for _, call, _ in lengths]
+    if 0 < (max(calls) - min(calls)) * _LONG_RATIO < median_low(length for _, _, length in lengths):
+        return True
+    overlaps = [
+        call + length > next_call
+        for (client, call, length), (next_client, next_call, _) in pairwise(sorted(lengths))
+        if client == next_client
+    ]
+    # A single client may stand for all: Go writes 0 if none was set.
+    return len({client for client, _, _ in lengths}) > 1 and 2 * sum(overlaps) > len(overlaps)
 
 
 def _unit_ns(name: str) -> int | None:

@@ -19,7 +19,7 @@ from typing import Any
 from fencepost.histories.event import COMPLETIONS, INFO, INVOKE, OK
 from fencepost.histories.foreign.names import IGNORE, INPUT, OUTPUT, normalize_name, spellings
 from fencepost.histories.foreign.operations import HistoryOp, IntervalOp, StructField
-from fencepost.histories.foreign.outcomes import ATTEMPTS, CLIENT_FUNCTIONS, QUERIES
+from fencepost.histories.foreign.outcomes import ATTEMPTS, CLIENT_FUNCTIONS, QUERIES, is_success
 from fencepost.histories.foreign.time_names import CALL, DURATION, RETURN, time_name
 from fencepost.histories.foreign.time_values import parse_time
 from fencepost.histories.formats import outputs
@@ -62,6 +62,8 @@ _NOTHING: dict[str, Any] = {}
 #: The functions by their numbers in Porcupine's own tests: for a map, and for a register.
 _NUMBERED = (("get", "put", "append"), ("read", "write", "cas"))
 _MOST_PLANS = 1_000
+_NO_RETURN = "but has no return; give it the time of its response"
+_SAY_OK = frozenset({"ok", "success", "succeeded", "applied", "swapped", "status", "outcome", "output"})
 _EDN_MAP = re.compile(r"^[ \t\[(]*\{\s*:", re.MULTILINE)
 #: The name of a field in JSON or EDN.
 _NAME = re.compile(r'(?<=")[\w-]+(?="\s*:)|(?<=[{,\s]:)[\w-]+')
@@ -89,6 +91,8 @@ class _Reader:
         self._like_returns: list[str] | None = None
         #: If other lines have a return, a line without one never returned, and its duration is only a timeout.
         self._has_returns = False
+        #: The error for the first operation with an answer but no return. One about a misnamed return helps more.
+        self._answered: Exception | None = None
 
     def operations(self) -> Iterator[tuple[HistoryOp, bool | None]]:
         """Yield each invocation and completion, with its `Output.ok`."""
@@ -120,6 +124,8 @@ class _Reader:
                 f"no operation has a return; say what {name} is with --field {name}=NAME, where NAME is "
                 "return only if it is when the response arrived"
             )
+        if self._answered is not None:
+            raise self._answered
 
     def _look_for_return(self, raw: dict[str, Any], data: dict[str, Any]) -> None:
         """Keep the fields that are a time after the call in every line. They matter if no line has a return."""
@@ -195,12 +201,15 @@ class _Reader:
         return [targets.get(name) or StructField(f"{name}_" if name in taken else name) for name in names]
 
     def _interval(self, data: dict[str, Any]) -> _Found:
+        has_return = data.get(RETURN) is not None or data.get(DURATION) is not None  # perhaps one that means "never"
         called, returned = self._times.take(data, self._written, self._number)
         if called is None:
             raise self._without_call(data)
         stated = data.pop("type") if "f" in data and data.get("type") in COMPLETIONS else None
         if stated == OK and returned is None:
-            raise self._error("the operation is ok but has no return; give it the time of its response")
+            raise self._error(f"the operation is ok {_NO_RETURN}")
+        if stated is None and not has_return and _says_ok(data):
+            self._answered = self._answered or self._error(f"the operation is ok {_NO_RETURN}")
         client = data.pop("process", f"operation {self._position // 2}")
         answer = data.pop("output", None)
         beside = {} if _OUTCOME.isdisjoint(data) else {name: data.pop(name) for name in [*data] if name in _OUTCOME}
@@ -220,6 +229,8 @@ class _Reader:
         if stated not in (None, OK):
             type_, result, ok = stated, None, None
         if returned is None:
+            if result and not has_return and normalize_name(invocation.f) in QUERIES:
+                self._answered = self._answered or self._error(f"the {invocation.f} has a result {_NO_RETURN}")
             self._lines.remark("operations without a return are read as indeterminate")
             type_, returned, ok = INFO, called, None
         return [
@@ -330,6 +341,15 @@ class _Reader:
             return Output(INFO if given.get("Error", given.get("error")) else OK, given, None, {})
         fields = self._named(given, OUTPUT) if isinstance(given, dict) else {"value": given}
         return output_of(f, self._merged(fields, beside) if beside else fields, self._lines)
+
+
+def _says_ok(fields: dict[str, Any]) -> bool:
+    """Return whether a field of the operation or of its output reports success, as in `"status": "ok"`."""
+    return any(
+        _says_ok(value) if isinstance(value, dict) else is_success(value)
+        for name, value in fields.items()
+        if normalize_name(str(name)) in _SAY_OK
+    )
 
 
 def _function_suggestion(fields: dict[str, Any]) -> str:

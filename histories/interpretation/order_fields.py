@@ -5,7 +5,7 @@ Such a field is never dropped silently. If the history has no other times, and t
 lines, the history is rejected. Otherwise a note names the field.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from decimal import Decimal
 from itertools import groupby, pairwise
 from typing import Any
@@ -115,11 +115,10 @@ def _check_unreadable(lines: Sequence[HistoryOp], name: Any, reading: ReadContex
     """Handle a time in an unknown notation, or inside another field, in a history without times."""
     line = next(line for line in lines if name in line.extra)
     value = line.extra[name]
-    paths = {name: name} | {f"{name}.{inner}": inner for inner in (value if isinstance(value, dict) else ())}
     path = next(
         (
             path
-            for path, last in paths.items()
+            for path, last in _paths(name, value)
             if (meaning := time_name(last)) and meaning.role == EVENT and not meaning.is_vague
         ),
         None,
@@ -135,6 +134,15 @@ def _check_unreadable(lines: Sequence[HistoryOp], name: Any, reading: ReadContex
         )
     reading.time_like_fields.append(name)
     reading.note(f"{what}: the order of the lines is used")
+
+
+def _paths(name: Any, value: Any) -> Iterator[tuple[Any, Any]]:
+    """Yield the path and the last name of a field, and of each field inside it, the outer ones first."""
+    found = [(name, name, value)]
+    for path, last, inside in found:
+        yield path, last
+        if isinstance(inside, dict):
+            found += [(f"{path}.{inner}", inner, part) for inner, part in inside.items()]
 
 
 def _is_vector_clock(lines: Sequence[HistoryOp], name: Any) -> bool:

@@ -6,6 +6,7 @@ outcome. That is the case if:
 - its name suggests it (`res`, `new_val`, `status`, `register`);
 - it belongs to an operation in Porcupine's format, and is not always empty;
 - it appears only on operations that have no value;
+- it is a map or a list in completions of transactions, and all their reads are nil;
 - it appears on operations without a key, and it has several values or other operations have a key;
 - only a completion has it, and it is true, false or a word such as "timeout";
 - it is the error of an `ok` completion, and is not "not found".
@@ -265,6 +266,8 @@ def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect |
         return _Suspect(
             named, live[0].call, named == "key" and (_changes(name, uses) or distinct == len(in_invocations) > _MANY)
         )
+    if _may_hold_reads(answers):
+        return _Suspect("value", answers[0].call, True)
     for f in dict.fromkeys(use.call.f for use in live if use.call.f not in _WITHOUT_VALUE):
         takes_value = normalize_name(f) in COMMANDS or f in ("add", "append")
         own = [use.call for use in (live if takes_value else answers) if use.call.f == f]
@@ -277,6 +280,14 @@ def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect |
     if live and isinstance(name, StructField):
         return _Suspect("value", live[0].call, True)
     return None
+
+
+def _may_hold_reads(answers: list[_Use]) -> bool:
+    """Return whether the field has several values at once, in transactions whose micro-operations have no results."""
+    if not all(isinstance(use.value, dict | list) and use.call.result == use.call.argument for use in answers):
+        return False
+    steps = (step for use in answers if isinstance(use.call.result, list) for step in use.call.result)
+    return any(isinstance(step, list) and step[:1] in (["r"], ["read"]) and step[2:] == [None] for step in steps)
 
 
 def _changes(name: Any, uses: list[_Use]) -> bool:

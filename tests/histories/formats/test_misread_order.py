@@ -188,3 +188,65 @@ def test_converted_sessions_get_no_real_time_order(tmp_path: Path, write, sessio
         operations = in_order(read_operations(path))
         with path.open("w") as file:
             write(operations, file)
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        intervals(lambda call, end: {"call": call, "return": end * 10**6}),
+        intervals(lambda call, _: {"start": UNIX_S + call, "duration": 1000}),
+        intervals(lambda call, _: {"start": call, "duration": 20, "client": int(call == 3)}),
+    ],
+)
+def test_long_intervals_without_units_are_not_valid(tmp_path: Path, lines):
+    result = check(tmp_path, lines)
+    assert result.verdict == "unknown"
+    assert "different units" in result.words()
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        intervals(lambda call, end: {"call_ns": call, "return_ns": end * 10**6}),
+        intervals(lambda call, _: {"start_ms": call, "duration_ms": 1000}),
+        intervals(lambda call, _: {"start": call, "duration": 20}),
+        second_write(ok=False),
+        second_write(end=2**63 - 1, ok=True),
+    ],
+)
+def test_operations_may_be_long_or_never_return(tmp_path: Path, lines):
+    assert check(tmp_path, lines).verdict == "valid"
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        second_write(ok=True),
+        second_write(status="ok"),
+        second_write(output={"Success": True}),
+        second_write(result="OK", end=None),
+        intervals(lambda call, end: {"start": call, **({} if call == 5 else {"end": end})}),
+    ],
+)
+def test_an_answered_operation_needs_its_return(tmp_path: Path, lines):
+    with pytest.raises(HistoryError, match="but has no return"):
+        check(tmp_path, lines)
+
+
+def test_a_time_deep_inside_a_field_is_not_dropped(tmp_path: Path):
+    with pytest.raises(HistoryError, match=r"ctx\.origin\.when looks like a time"):
+        check(tmp_path, events(lambda time, _: {"ctx": {"origin": {"when": time}}}))
+
+
+@pytest.mark.parametrize("read", [None, 1])
+def test_results_beside_the_micro_operations_are_not_dropped(tmp_path: Path, read):
+    path = write_lines(
+        tmp_path / "h",
+        op("txn", [["w", "x", 1]], [["w", "x", 1]]),
+        op("txn", [["r", "x", None]], [["r", "x", read]], reads={"x": 1}),
+    )
+    if read is None:
+        with pytest.raises(HistoryError, match="the field reads is not read"):
+            check_history(path, "rw-register")
+    else:
+        assert check_history(path, "rw-register").verdict == "valid"
