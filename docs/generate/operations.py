@@ -17,7 +17,10 @@ the operation:
 
 A field whose name ends in `_us` takes whole microseconds. Without `_us` it takes a time with a unit. Names such as
 `read_committed` may have any letter case. Any other value or field is refused with its name. A request that only the
-cluster can refuse, such as a topic with more replicas than brokers, is sent and fails."""
+cluster can refuse, such as a topic with more replicas than brokers, is sent and fails.
+
+`cluster.run` creates the topics. A file's workload is run as it is written, so begin it with a
+[`create-topic`](#create-topic)."""
 
 _UNTESTED = """\
 Hand-written produces, transactions and polls are `asked`. The verdict is UNKNOWN if

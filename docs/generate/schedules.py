@@ -11,8 +11,8 @@ from fencepost.nemesis.sequences.beyond import BEYOND_SEQUENCES
 
 _FILE = """\
 A schedule is a JSON list of faults, or an object with that list as `faults`, such as a `spec.json`. The object's `mode`
-selects the cluster. `fencepost run` uses its [`workload`](operations.md) and `duration`, unless options set the seed,
-cluster or duration. [Write a schedule](../how-to/write-a-schedule.md) has examples.
+selects the cluster. `fencepost run` uses its [`workload`](operations.md) and `duration`. Other fields are comments, but
+settings such as `bug` are refused. [Write a schedule](../how-to/write-a-schedule.md) has examples.
 
 ```json
 [{"kind": "pause", "at_us": 3000000, "duration_us": 9000000, "target": {"role": "active-controller"}}]

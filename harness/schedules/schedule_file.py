@@ -17,6 +17,17 @@ from fencepost.histories.suggestions import nearest
 from fencepost.nemesis.core.spellings import stored_form, stored_times
 
 _FIELDS = ("workload", "duration", "duration_us")
+#: Settings that people write into a schedule -> the option that sets them.
+_OPTIONS = {
+    "bug": "--bug",
+    "bugs": "--bug",
+    "brokers": "--brokers",
+    "controllers": "--controllers",
+    "zookeepers": "--zookeepers",
+    "properties": "--broker-property",
+    "topic_config": "--topic-config",
+    "strict": "--strict",
+}
 _EXAMPLES = Path(__file__).with_name("examples")
 
 
@@ -76,11 +87,23 @@ def read_workload(written: Any, where: str, clients: int | None = None) -> list[
 
 
 def check_field_names(data: Any, where: str) -> None:
-    """Raise InputError for a misspelt `workload` or `duration`. Other unknown fields are comments."""
-    for name in data if isinstance(data, dict) else ():
+    """Raise InputError for a misspelt field, or a setting that would have no effect. Other fields are comments."""
+    is_hand_written = isinstance(data, dict) and not is_spec(data) and "target" not in data
+    for name, value in data.items() if isinstance(data, dict) else ():
+        if is_hand_written and name not in (*_FIELDS, "faults"):
+            _check_comment(name, value, where)
         for meant in nearest(name, _FIELDS):
             if meant not in data and name not in _FIELDS and abs(len(meant) - len(name)) <= 1:
                 raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")
+
+
+def _check_comment(name: str, value: Any, where: str) -> None:
+    if option := _OPTIONS.get(name.replace("-", "_")):
+        raise InputError(f"{where}: a schedule cannot set {name}; take it out, and give {option}")
+    entries = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, dict)]
+    for mark, meant in (("f", "workload"), ("kind", "faults")):
+        if any(mark in one for one in entries):
+            raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")
 
 
 def own_fields(data: Any) -> list[str]:

@@ -115,3 +115,22 @@ def test_a_misspelt_field_of_the_file_is_refused() -> None:
     check_field_names({"about": "", "comment": "", "description": "", "note": "", "faults": []}, "faults.json")
     with pytest.raises(InputError, match="unknown field 'wrokload'; did you mean workload"):
         check_field_names({"wrokload": [], "faults": []}, "faults.json")
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "advice"),
+    [
+        ("ops", [{"f": "produce"}], "did you mean workload"),
+        ("operations", [{"f": "produce"}], "did you mean workload"),
+        ("nemesis", {"kind": "kill"}, "did you mean faults"),
+        ("bug", "KAFKA-1211", "give --bug"),
+        ("topic-config", {"min.insync.replicas": 1}, "give --topic-config"),
+    ],
+)
+def test_operations_and_settings_are_not_taken_for_comments(name: str, value: object, advice: str) -> None:
+    with pytest.raises(InputError, match=advice):
+        check_field_names({"faults": [], name: value}, "faults.json")
+
+
+def test_a_stored_run_has_its_settings() -> None:
+    check_field_names({"version": 1, "seed": 1, "faults": [], "bugs": [], "properties": {}}, "spec.json")
