@@ -63,8 +63,8 @@ class ClusterRun:
 
     def __repr__(self) -> str:
         """The text that pytest prints if `assert cluster.run(...)` fails."""
-        why = self.rules or self.result.evidence.reasons
-        return f"<{self.verdict.upper()} run{': ' if why else ''}{'; '.join(why)}>"
+        why = self._rules or self._result.evidence.reasons
+        return f"<{self._result.verdict.upper()} run{': ' if why else ''}{'; '.join(why)}>"
 
     @property
     def result(self) -> RunResult:
@@ -80,13 +80,24 @@ class ClusterRun:
     @property
     def events(self) -> tuple[Event, ...]:
         """The run's history."""
-        return tuple(self.result.events)
+        self._look_at_part(shows_verdict=False)
+        return tuple(self._result.events)
 
     @property
     def rules(self) -> list[str]:
         """The violated rules, without duplicates."""
-        broken = (violation.rule for one in self.result.results for violation in one.violations)
+        self._look_at_part(shows_verdict=bool(self._rules))
+        return self._rules
+
+    @property
+    def _rules(self) -> list[str]:
+        broken = (violation.rule for one in self._result.results for violation in one.violations)
         return list(dict.fromkeys(broken))
+
+    def _look_at_part(self, shows_verdict: bool) -> None:
+        """Count the run as looked at if the part shows why it is not valid, or if an example is UNKNOWN by chance."""
+        if shows_verdict or (currently_in_test_context() and not self._rules):
+            context.unread.pop(id(self), None)
 
     def assert_valid(self) -> "ClusterRun":
         """Raise ClusterFailure unless the verdict is `valid`. The verdict `unknown` also fails.
@@ -128,8 +139,8 @@ class ClusterRun:
     @property
     def notes(self) -> list[str]:
         """What a valid run did not test, and its expected losses, as the command line prints them."""
-        result, faults = self.result, self.result.spec.faults or []
-        if self.verdict != VALID:
+        result, faults = self._result, self._result.spec.faults or []
+        if result.verdict != VALID:
             return []
         skipped = skipped_faults(faults, result.events, result.spec.duration_us, True)
         return [

@@ -196,6 +196,10 @@ import pytest
 def test_discards(cluster, client):
     cluster.run([], [WRITE if client else TXN])
 
+def test_reads_all_but_the_verdict(cluster):
+    run = cluster.run([], [TXN])
+    assert run.events and repr(run) and not run.rules and not run.notes
+
 def test_reads(cluster):
     assert cluster.run([], [TXN]).result.verdict == "unknown"
 """
@@ -203,5 +207,6 @@ def test_reads(cluster):
 
 def test_a_run_that_is_not_valid_fails_the_test_that_discards_it(tmp_path: Path):
     output = run_pytest(tmp_path, f"WRITE = {WRITE}\nTXN = {WORKER}\n{UNREAD}").stdout
-    assert re.findall(r"FAILED \S+::(\S+)", output) == ["test_discards[seed0-0]"], output
+    failed = ["test_discards[seed0-0]", "test_reads_all_but_the_verdict[seed0]"]
+    assert re.findall(r"FAILED \S+::(\S+)", output) == failed, output
     assert "did not look at this run" in output
