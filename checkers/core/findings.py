@@ -65,6 +65,7 @@ class Result:
     events_checked: how many events it read that could have contradicted one of its rules.
     gap_kinds: the kind of each gap; `not-checked` for one that is not listed.
     covered, not_covered: what of an application was checked and what was not, a phrase each.
+    compared: for each rule about a client library, how many of the driver's reports could have broken it.
     """
 
     checker: str
@@ -79,6 +80,7 @@ class Result:
     gap_kinds: dict[str, GapKind] = field(default_factory=dict)
     covered: list[str] = field(default_factory=list)
     not_covered: list[str] = field(default_factory=list)
+    compared: dict[str, int] = field(default_factory=dict)
 
     @property
     def verdict(self) -> str:

@@ -8,6 +8,7 @@ from fencepost.checkers.kafka.black_box.owners import DescribedOwners
 from fencepost.checkers.kafka.black_box.refusals import Refusals
 from fencepost.checkers.kafka.black_box.services import Services
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.clients.access import DenialEnforced
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
 from fencepost.checkers.kafka.clients.consulted_acls import ConsultedAcls
@@ -167,6 +168,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ClientLocks,
     ClientService,
     Application,
+    ClientLibrary,
     ServedClients,
     UnansweredOperations,
     RequestedFaults,

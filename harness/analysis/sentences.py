@@ -7,6 +7,7 @@ from dataclasses import fields, is_dataclass
 from typing import Any
 
 from fencepost.harness.analysis import client_sentences
+from fencepost.harness.analysis.driver_sentences import driver_sentence
 from fencepost.harness.analysis.past import Past, fields_of, record_partition, record_topic
 from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, joined
@@ -30,6 +31,7 @@ _SENTENCES = {
     "disk-failed": "{who} could not write {key} because its disk is {failure}",
     "request-unanswered": "{who} never answered a {request} of node {from}",
     "app-records": "the records of batch {batch} for {key} were hashed",
+    **{f: "a driver printed a line" for f, kind in ev.OBSERVATIONS.items() if issubclass(kind, ev.DriverLine)},
     "app-log": "{who} ended with {key} up to offset {end_offset}",
     "consumer-group-changed": "{who} changed group {key}",
     "consumer-state": "{who} changed its membership of group {key}",
@@ -158,6 +160,8 @@ def event_sentence(event: Event, past: Past) -> str:
                 return client_sentences.transaction_sentence(event)
             case ev.AppRequest():
                 return client_sentences.application_sentence(event)
+            case ev.DriverLine():
+                return driver_sentence(event)
             case ev.DiskLost():
                 return disk_loss_words(fields_of(event), who, str(event.key).partition("/")[0])
             case ev.TxnStateWritten():

@@ -7,12 +7,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from fencepost.checkers.kafka.application.checker import Application
 from fencepost.harness.application.generated_faults import application_kinds, generate_faults
 from fencepost.harness.application.plan import Plan, Run
 from fencepost.harness.application.scenarios import COMMITTING, SCENARIOS, Occurrence, Schedule
 from fencepost.harness.application.series import Reference, has_only_missed, lack, run_aimed
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.verdict import ApplicationResult, without_checker
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
@@ -70,6 +69,7 @@ class ApplicationSubject:
             application_kinds(plan.draw_from, profile.mode),
             plan.hits_instances and bool(keeps_position),
             plan.longest_timeout_us,
+            plan.episode_factor,
         )
         return Run(GENERATED, seed, faults, baseline=self.reference.baseline, is_quiet=True)
 
@@ -112,7 +112,7 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
 
 def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
     data, about = result.data, result.data["application"]
-    reasons = [gap.removeprefix(f"{Application.name}: ") for gap in result.run.evidence.reasons]
+    reasons = [without_checker(gap) for gap in result.run.evidence.reasons]
     extra: dict[str, Any] = {name: about[name] for name in ("checked", "not_checked", "acknowledged", "faults")}
     return SeedOutcome(
         run.seed,

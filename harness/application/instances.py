@@ -14,12 +14,13 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from fencepost.harness.application.output_tail import STDOUT, Guard, OutputTail
+from fencepost.harness.application.output_tail import STDOUT, Guard, LinePipe, OutputTail
 from fencepost.harness.real.system.signals import deferred
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import WireServer
@@ -44,13 +45,18 @@ class Command(NamedTuple):
 
     output: the file descriptor that gets its standard output; None shows neither output.
     guard: is entered for each write to the terminal.
-    restarts: how often an instance that fails is started again.
+    restarts: how often an instance that fails is started again. variables: more of the environment, by instance.
+    listener: gets an instance's number and whole lines of its standard output, in place of `output`.
+    on_exit: gets its number and exit code after these lines, if no fault has ended the process.
     """
 
     words: Sequence[str] | ShellCommand
     output: int | None = STDOUT
     restarts: int = 0
     guard: Guard = contextlib.nullcontext
+    variables: Sequence[Mapping[str, str]] = ()
+    listener: Callable[[int, list[bytes]], None] | None = None
+    on_exit: Callable[[int, int], None] | None = None
 
 
 @dataclass(slots=True)
@@ -61,6 +67,7 @@ class _Instance:
     is_up: bool
     is_paused: bool
     process: subprocess.Popen[bytes] | None = None
+    lines: LinePipe | None = None
     is_killed: bool = False
     is_done: bool = False
     starts: int = 0
@@ -184,8 +191,9 @@ class Supervisor:
     def _look_after(self, instance: _Instance) -> None:
         process = instance.process
         if process is not None and process.poll() is not None:
+            _signal(instance, signal.SIGKILL)  # its children
+            _read_last_lines(instance)
             with self._server.locked():
-                _signal(instance, signal.SIGKILL)  # its children
                 instance.process = None
                 self._note_end(instance, process.returncode)
             self._tell_watchdog()
@@ -199,6 +207,8 @@ class Supervisor:
     def _note_end(self, instance: _Instance, code: int) -> None:
         if instance.is_killed:
             return
+        if self._command.on_exit is not None:
+            self._command.on_exit(instance.number, code)
         instance.failures += code != 0
         instance.is_done = code == 0 or instance.failures > self._command.restarts
         if code != 0 and instance.is_done:
@@ -216,8 +226,11 @@ class Supervisor:
             **self._variables,
             "KAFKA_BOOTSTRAP_SERVERS": servers,
             "FENCEPOST_INSTANCE": str(instance.number),
+            **(self._command.variables[instance.number] if self._command.variables else {}),
             _MARK: self._mark,
         }
+        if self._command.listener is not None:
+            instance.lines = LinePipe(partial(self._command.listener, instance.number))
         is_alone = len(self._instances) == 1 and self._command.output is not None
         has_input = is_alone and not instance.starts and not os.isatty(0)
         try:
@@ -225,7 +238,7 @@ class Supervisor:
                 words,
                 env=environment,
                 stdin=None if has_input else subprocess.DEVNULL,
-                stdout=self._tail.stdout,
+                stdout=self._tail.stdout if instance.lines is None else instance.lines.inlet,
                 stderr=self._tail.stderr,
                 start_new_session=True,
             )
@@ -262,6 +275,13 @@ class Supervisor:
                 _signal(instance, signal.SIGKILL)
                 instance.process.wait()
                 instance.process = None
+            _read_last_lines(instance)
+
+
+def _read_last_lines(instance: _Instance) -> None:
+    if instance.lines is not None:
+        instance.lines.close()
+        instance.lines = None
 
 
 def _uninterrupted() -> contextlib.AbstractContextManager[threading.Event]:

@@ -12,7 +12,8 @@ LINES, LINE_LENGTH = 10, 300
 STDOUT, STDERR = 1, 2
 _READ_BYTES = 1 << 16
 #: A process that has escaped may keep a pipe open, so its end is awaited only for this long.
-_DRAIN_S = 1
+_DRAIN_S, _DRAIN_LINES_S = 1, 10
+MAX_LINE_BYTES = 1 << 20
 #: What comes before a secret, and the secret: `password=x`, `"api_key": "x"`, `Bearer x` and `scheme://user:x@`.
 _SECRET = re.compile(
     r"""((?:password|passwd|secret|token|credential|(?:api|access|private)[._-]?key)[\w.-]*["']?\s*[=:]\s*"""
@@ -28,6 +29,33 @@ def last_lines(text: str) -> list[str]:
     """Return the last lines that are not blank, of bounded length and without what looks like a secret."""
     lines = [line.rstrip() for line in text.splitlines() if line.strip()][-LINES:]
     return [_SECRET.sub(r"\1\2***", line[: 10 * LINE_LENGTH])[:LINE_LENGTH] for line in lines]
+
+
+class LinePipe:
+    """A pipe, `inlet`, for one process. A thread passes its whole lines on; one that a kill has cut off is dropped.
+
+    A line that is longer than `MAX_LINE_BYTES` is passed on in parts.
+    """
+
+    def __init__(self, take: Callable[[list[bytes]], None]) -> None:
+        source, self.inlet = os.pipe()
+        self._thread = threading.Thread(target=self._read, args=(source, take), daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        """Read the rest. Call it when the process has ended."""
+        os.close(self.inlet)
+        self._thread.join(_DRAIN_LINES_S)
+
+    def _read(self, source: int, take: Callable[[list[bytes]], None]) -> None:
+        unfinished = b""
+        while data := os.read(source, _READ_BYTES):
+            *lines, unfinished = (unfinished + data).split(b"\n")
+            if len(unfinished) > MAX_LINE_BYTES:
+                lines, unfinished = [*lines, unfinished], b""
+            if lines:
+                take(lines)
+        os.close(source)
 
 
 class OutputTail:

@@ -70,6 +70,8 @@ class Plan:
     is_exact: a run is a function of the plan and the `Run`, so that one repetition proves something.
     hits_instances: generated faults may kill, stop and pause the application.
     longest_timeout_us: generated faults outlast the clients' timeouts up to this one.
+    reduced_rules: the failures of only so many rules are repeated and shrunk; None for all.
+    episode_factor: a seed has so many times the episodes of faults, for a command with several kinds of client.
     """
 
     command: Command
@@ -86,6 +88,8 @@ class Plan:
     is_exact: bool = False
     hits_instances: bool = True
     longest_timeout_us: int = 60_000_000
+    reduced_rules: int | None = None
+    episode_factor: int = 1
 
     @property
     def needs_baseline(self) -> bool:

@@ -96,7 +96,7 @@ def reduce_failures(
     """
     subject, reduced = campaign.config.subject, dict[str, Reduced]()
     assert isinstance(subject, ApplicationSubject)
-    for rule, (first, *_) in campaign.failures_by_rule().items():
+    for rule, (first, *_) in list(campaign.failures_by_rule().items())[: subject.plan.reduced_rules]:
         watch.begin(f"repeating {rule}", "runs", limit_s=budget_s)
         with Workers(attempt, campaign.config.jobs, make_pool) as workers:
             search = _Search(subject, first, rule, workers, budget_s, watch)

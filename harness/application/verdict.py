@@ -10,6 +10,7 @@ from typing import Any
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.application.rules import VERIFIED
+from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.harness.application.course import OWN_CLIENT_ID, Course, Outputs, final_header
 from fencepost.harness.application.missed_faults import missed_faults
@@ -33,6 +34,8 @@ from fencepost.histories.vocabulary import AppCommit, AppProduce
 _PRIVATE = ("keys", "output")
 #: How many of the lines that the application printed last are shown again.
 _OUTPUT_LINES = 5
+#: A run has one of these.
+_OWN_CHECKERS = (Application.name, ClientLibrary.name)
 
 
 @dataclass(slots=True)
@@ -133,11 +136,11 @@ class ApplicationResult:
         violations = data["violations"] if verbose else self.shown_violations()
         # A scenario's own gap says more than that of its faults.
         gaps = [
-            gap.removeprefix(f"{Application.name}: ")
+            without_checker(gap)
             for gap in data["evidence"]["gaps"]
             if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))
         ]
-        checkers = [one for one in data["checkers"] if one["checker"] != Application.name]
+        checkers = [one for one in data["checkers"] if one["checker"] not in _OWN_CHECKERS]
         shown = {"violations": violations, "evidence": {**data["evidence"], "gaps": gaps}, "checkers": checkers}
         output.print_verdict(page, data | shown, verbose)
         for label, lines in self._details():
@@ -164,6 +167,12 @@ class ApplicationResult:
         return text.getvalue()
 
 
+def without_checker(gap: str) -> str:
+    """Return a gap without the name of the checker, if that is the one for the user's code."""
+    checker, _, words = gap.partition(": ")
+    return words if checker in _OWN_CHECKERS else gap
+
+
 def check_application(
     execution: WireExecution, course: Course, lag: Lag, watch: ProgressListener = NO_PROGRESS
 ) -> ApplicationResult:
@@ -175,7 +184,7 @@ def check_application(
     with infrequent_gc():
         run = finish(make, final_header(execution, course, [*course.gaps, *limits, *fault_gaps]), events, watch=watch)
         data = report(run)
-    own = next(result for result in run.results if result.checker == Application.name)
+    own = next(result for result in run.results if result.checker in _OWN_CHECKERS)
     records = {one.message: one.records for one in own.violations}
     for violation in data["violations"]:
         violation["keys"] = keys_of(execution, course, records.get(violation["message"], ()))

@@ -13,6 +13,7 @@ from fencepost.harness.cli.commands.application import cluster, exec_command
 from fencepost.harness.cli.commands.bugs import bugs
 from fencepost.harness.cli.commands.campaigns import campaign, soak
 from fencepost.harness.cli.commands.check import check
+from fencepost.harness.cli.commands.client import client
 from fencepost.harness.cli.commands.compare import compare
 from fencepost.harness.cli.commands.conform import conform
 from fencepost.harness.cli.commands.convert import convert
@@ -79,7 +80,7 @@ def cli(context: click.Context) -> None:
         click.echo(context.get_help())
 
 
-_TESTING = (campaign, run, exec_command, cluster, real, conform, advise)
+_TESTING = (campaign, run, exec_command, client, cluster, real, conform, advise)
 _ON_STORED_RUNS = (report, replay, debug, shrink, check, convert)
 for command in (*_TESTING, *_ON_STORED_RUNS, compare, faults, bugs, soak, serve):
     cli.add_command(command)

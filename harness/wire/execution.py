@@ -157,6 +157,11 @@ class WireExecution(Execution):
             self.context.addresses[self._host(instance, broker_id).node_id, broker_id] = (name, port)
         elif one.kind == Kind.CLOCK:
             self.context.set_clock(one.time_us, json.loads(one.data))
+        elif one.kind == Kind.REPORTS:
+            for f, value, key in json.loads(one.data):
+                self.recorder.observe(
+                    self.cluster.now_us, f, None, key, {"instance": one.connection, **value}, None, None
+                )
         elif one.kind == Kind.FAULTS:
             self._add_faults(self._checked(json.loads(one.data)))
         elif one.kind == Kind.END_FAULTS:

@@ -7,6 +7,7 @@ broker. So all network faults apply. A paused host neither sends nor reads, and 
 from collections import Counter
 from dataclasses import dataclass, field
 from functools import partial
+from typing import Protocol
 
 from fencepost.harness.wire.broker.api import OWN_CLIENT_ID, MalformedFrame, RequestFrame, ResponseFrame, request_frames
 from fencepost.harness.wire.broker.call import report_point
@@ -57,6 +58,14 @@ class ClientConnection:
     is_held: bool = False
 
 
+class Observer(Protocol):
+    """Sees each request leave its host, each response arrive there, and each connection end."""
+
+    def on_request(self, frame: RequestFrame) -> None: ...
+    def on_response(self, response: ResponseFrame) -> None: ...
+    def abandon(self, session: Session) -> None: ...
+
+
 class Gateway:
     """The connections of all real clients, by the numbers that the caller gives them.
 
@@ -73,7 +82,7 @@ class Gateway:
         self.own_connections: set[int] = set()
         self._context = context
         self._frames = request_frames(context.mode)
-        self._operations = operations
+        self.observers: list[Observer] = [operations]
         self._faults = faults
         self._max_frame_bytes = int(context.properties["socket.request.max.bytes"])
         self._connections: dict[int, ClientConnection] = {}
@@ -154,7 +163,8 @@ class Gateway:
                 connection.session.is_own = True
                 self.own_connections.add(connection.session.number)
             self.requests[frame.header.client_id, frame.api.name, frame.header.version] += 1
-            self._operations.on_request(frame)
+            for observer in self.observers:
+                observer.on_request(frame)
             connection.stream.send(frame)
 
     def _decoded(self, session: Session, data: bytes) -> RequestFrame:
@@ -180,7 +190,8 @@ class Gateway:
             self.refused[str(error)] += 1
             self._close(connection)
             return
-        self._operations.on_response(response)
+        for observer in self.observers:
+            observer.on_response(response)
         if self.output is not None:
             self.output.append((connection.session.number, data))
 
@@ -207,5 +218,6 @@ class Gateway:
         if self._connections.pop(connection.session.number, None) is not None:
             self._free_channels.append(connection.channel)
             self._faults.on_close(connection.session)
-            self._operations.abandon(connection.session)
+            for observer in self.observers:
+                observer.abandon(connection.session)
             self.hang_up(connection.session.number)

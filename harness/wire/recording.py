@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import IntEnum
 from pathlib import Path
+from types import NoneType
 from typing import Any, NamedTuple
 
 from fencepost.harness.wire.spec import WireSpec, wire_spec_from_data
@@ -48,6 +49,8 @@ class Kind(IntEnum):
     END_FAULTS = 7
     #: The clients are done. The cluster is healed and recovers.
     FINISH = 8
+    #: What the driver of a client library has printed: [[f, value, key]]. `connection` is its instance.
+    REPORTS = 9
 
 
 _JSON_TYPES: dict[Kind, Any] = {Kind.OPEN: [int, int], Kind.ADDRESS: [int, int, str, int], Kind.CLOCK: int}
@@ -112,6 +115,12 @@ def _inputs(file: gzip.GzipFile, max_bytes: int) -> Iterator[Input]:
 def _has_valid_data(one: Input) -> bool:
     if one.kind == Kind.FAULTS:
         return isinstance(json.loads(one.data), list)
+    if one.kind == Kind.REPORTS:
+        reports = json.loads(one.data)
+        return isinstance(reports, list) and all(
+            isinstance(each, list) and list(map(type, each)) in ([str, dict, str], [str, dict, NoneType])
+            for each in reports
+        )
     if one.kind not in _JSON_TYPES:
         return True
     value = json.loads(one.data)

@@ -48,7 +48,7 @@ class Application(Guarantees):
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return "application" in header
+        return "application" in header and "client" not in header
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state, ApplicationReader(header, state))

@@ -70,7 +70,7 @@ class Progress:
         windows = [one for one in self.reader.faults.values() if one.event.time_us <= self.now_us]
         self.began_us = max((one.event.time_us for one in windows), default=0)
         self.healed_us = max((end_of(one, self.reader) for one in windows), default=0)
-        self.limit_us = self.reader.facts.recover_within_us or 1000 * _limit_ms(self.reader)
+        self.limit_us = limit_us(self.reader)
         for group in self.reader.groups.values():
             self.standings.append(standing := standing_of(self.reader, group, self.now_us, self.healed_us))
             if standing.left:
@@ -276,6 +276,11 @@ def end_of(window: Window, reader: ApplicationReader) -> int:
 
 def _unacknowledged_tail(sends: list[Send]) -> list[Send]:
     return list(takewhile(lambda send: not send.is_acknowledged, reversed(sends)))[::-1]
+
+
+def limit_us(reader: ApplicationReader) -> int:
+    """Return the time within which the clients must make progress."""
+    return reader.facts.recover_within_us or 1000 * _limit_ms(reader)
 
 
 def _limit_ms(reader: ApplicationReader) -> int:

@@ -27,7 +27,7 @@ class Contents(NamedTuple):
 class Window:
     """The time in which a fault was active."""
 
-    event: Event
+    event: ev.Injected
     end_us: int
 
 

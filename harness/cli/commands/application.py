@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from fencepost.harness.cli.commands.application_campaign import Report
     from fencepost.harness.schedules.schedule_file import GivenSchedule
 
-_CLUSTER = (
+CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
     shared.SCHEDULE.here(
         "Or one of the scenarios below.",
@@ -61,7 +61,7 @@ _CLUSTER = (
     Option("--records/--no-records", FLAG, "Store what the clients sent, for `replay` and `debug`.", default=True),
     *shared.VERDICT,
 )
-_CAMPAIGN = (
+CAMPAIGN = (
     Option("--runs", IntRange(1, 50), "Run a campaign of this many seeds, after one run without faults."),
     shared.FIRST.here(unset="--seed", default=None),
     shared.FAULTS.here("`all` has those that Kafka survives without loss."),
@@ -69,13 +69,13 @@ _CAMPAIGN = (
     *(shared.UNTIL_FAILURE, shared.TIME_LIMIT, shared.KEEP, shared.RESUME, shared.SHRINK),
     shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="5m"),
 )
-campaign_options = declared(*_CAMPAIGN)
+campaign_options = declared(*CAMPAIGN)
 #: The options that `LiveCluster` takes as they are.
 _AS_GIVEN = (
     *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
     *("expect", "verify", "input_ids", "output_ids", "first_broker_id"),
 )
-_SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
+SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     textwrap.fill(f"{name:<22}{scenario.description}", 76, initial_indent="  ", subsequent_indent=" " * 24)
     for name, scenario in SCENARIOS.items()
 )
@@ -84,11 +84,11 @@ _SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @click.command(
     name="exec",
     short_help="Run your application against a failing cluster, and check it.",
-    epilog=_SCENARIO_LIST,
+    epilog=SCENARIO_LIST,
     context_settings={"allow_interspersed_args": False},
 )
 @click.argument("words", metavar="-- COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
-@declared(*_CLUSTER)
+@declared(*CLUSTER)
 @Option("--setup", Text("COMMAND"), "Run this shell command before each run, without faults, such as to write input.")
 @Option(
     "--expect",
@@ -139,7 +139,7 @@ def plan_of(words: Sequence[str], options: dict[str, Any]) -> "Plan":
     # A setup may yet build the program.
     if options["setup"] is None and "{instance}" not in words[0] and shutil.which(words[0]) is None:
         raise InputError(f"{words[0]}: the command cannot be started: there is no such executable program")
-    options["schedules"], arguments = _read(options)
+    options["schedules"], arguments = read_cluster(options)
     output = STDERR if options["as_json"] or options["schedules"][1:] or is_campaign(options) else STDOUT
     return Plan(
         Command(words, output, options["restarts"]),
@@ -175,14 +175,14 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
     with interruptible():
         if is_campaign(options):
             return application_campaign.run_and_print(plan, schedules, options, report)
-        refuse([option.name for option in _CAMPAIGN], "use it with --runs")
+        refuse([option.name for option in CAMPAIGN], "use it with --runs")
         series = Series(plan, options["seed"], lambda: remove_junit(options["junit"]))
         outcomes = series.run_all(schedules or [Schedule(NO_FAULTS, [])])
     return application_output.conclude(outcomes, len(schedules) > 1, plan.name, options)
 
 
-@click.command(short_help="Run a cluster for your clients, and type faults into it.", epilog=_SCENARIO_LIST)
-@declared(*_CLUSTER)
+@click.command(short_help="Run a cluster for your clients, and type faults into it.", epilog=SCENARIO_LIST)
+@declared(*CLUSTER)
 def cluster(**options: Any) -> int:
     """Keep a cluster running, show its leaders and ISRs, and take faults as you type them.
 
@@ -204,7 +204,7 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.terminal.progress import Progress
     from fencepost.harness.text.printer import Printer
 
-    (schedules, arguments), as_json = _read(options), options["as_json"]
+    (schedules, arguments), as_json = read_cluster(options), options["as_json"]
     if "all" in options["schedule"]:
         schedules = [one for one in schedules if not (one.is_optional and SCENARIOS[one.name].kills)]
     instances = max([options["instances"], *(schedule.instances for schedule in schedules)])
@@ -230,7 +230,7 @@ def cluster(**options: Any) -> int:
     return application_output.conclude(outcomes, False, "cluster", options)
 
 
-def _read(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any]]:
+def read_cluster(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any]]:
     """Return the schedules that the options name, and the arguments of `LiveCluster`. Raises InputError."""
     from fencepost.harness.application.arguments import used_settings
     from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, named, read_configuration, shape_of

@@ -1,0 +1,201 @@
+"""The verdict about a client library, from what its driver printed, its requests and the final logs."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.client_library.consumer import compare_consumers
+from fencepost.checkers.kafka.client_library.facts import OUTPUT, PRODUCED, TOPICS, partitions_of
+from fencepost.checkers.kafka.client_library.producer import compare_producer
+from fencepost.checkers.kafka.client_library.progress import Period, Standing, Wait, periods
+from fencepost.checkers.kafka.client_library.reports import Comparison, Reports
+from fencepost.checkers.kafka.client_library.rules import (
+    DUPLICATE_SEND,
+    FAILS_OVER,
+    GUARANTEES,
+    LOST_SEND,
+    RECOVERS,
+    RETURNED,
+    SEND_ORDER,
+    Role,
+)
+from fencepost.checkers.kafka.client_library.transactions import compare_transactions
+from fencepost.checkers.kafka.guarantees.damage import Damage, Party
+from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
+from fencepost.checkers.kafka.guarantees.losses import explain_losses, find_losses
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import rough_duration, seconds
+from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import AppFetch, QuietEnd
+
+
+class ClientLibrary(BaseChecker):
+    """Blames the library only if the driver kept to the protocol and the cluster kept its records."""
+
+    name = "client-library"
+    rules = tuple(GUARANTEES)
+    views = (View.WHOLE,)
+    consumes = Reports.CONSUMES
+    consumes_faults = True
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return "client" in header
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._reports = Reports(header, state)
+        self._facts = self._reports.facts
+        self._end: Event | None = None
+        self._compared: dict[str, int] = {}
+        #: (rule, topic) -> what the requests show about the library's mistake
+        self._mistakes: dict[tuple[Rule, str], str] = {}
+
+    def feed(self, event: Event) -> None:
+        if isinstance(event, QuietEnd):
+            self._end = event
+        self._reports.take(event)
+
+    def finish(self) -> Result:
+        known = self._reports.wire.facts
+        for gap in known.gaps:
+            self.gap(gap, GapKind(known.gap_kinds.get(gap, GapKind.NOT_CHECKED)))
+        if self._end is None:
+            self.gap("the run has no final logs")
+        elif (damage := next(self._damage_by_the_cluster(), None)) is not None:
+            self.gap(f"the library was not checked, because it is not the cause of this: {damage.what}. {damage.blame}")
+        else:
+            for role in Role:
+                if self._facts.instances(role) and self._has_kept_the_protocol(role):
+                    self._check_role(role, self._end)
+        # A violation or a gap ends a run early, and is the reason why the rest was not checked.
+        for rule in () if self.gaps or self.violations else GUARANTEES:
+            role, title, _ = GUARANTEES[rule]
+            if rule.name not in self._compared and self._applies(rule):
+                self.gap(f"{rule.name} was not checked ({role}: {title}), because the driver reported nothing for it")
+        result = super().finish()
+        result.compared = self._compared
+        result.covered = [
+            f"the {role}"
+            for role in Role
+            if any(one.role is role and rule.name in self._compared for rule, one in GUARANTEES.items())
+        ]
+        return result
+
+    def _applies(self, rule: Rule) -> bool:
+        is_about_faults = rule in (*RECOVERS.values(), *FAILS_OVER.values())
+        return self._facts.lack(rule) is None and (self._facts.has_faults or not is_about_faults)
+
+    def _damage_by_the_cluster(self) -> Iterator[Damage]:
+        """Yield what the requests and responses show against the cluster or a setting. Note the library's mistakes."""
+        wire = self._reports.wire
+        for topic in TOPICS:
+            partitions = wire.of_topics([topic])
+            logs = [(each, each.log) for each in partitions if each.log is not None]
+            found = [(DUPLICATE_SEND, one) for one in find_duplicates(logs, wire, False).damage]
+            found += [
+                (LOST_SEND, one) for each in partitions for one in explain_losses(each, find_losses(each).lost, wire)
+            ]
+            for rule, damage in found:
+                party = next(party for party in Party if damage.blame.startswith(party.value))
+                if party is Party.LIBRARY:
+                    self._mistakes[rule, topic] = damage.blame.split(". ")[0]
+                elif party is Party.CLUSTER or rule is LOST_SEND:
+                    yield damage
+
+    def _has_kept_the_protocol(self, role: Role) -> bool:
+        """Record the driver's faults as gaps. What it has said before a crash can still be compared."""
+        numbers, is_sound = self._facts.instances(role), True
+        for number in numbers:
+            instance, who = self._reports.instances[number], f"the driver (instance {number}, the {role})"
+            if instance.nonsense is not None:
+                self.gap(f"{who} broke the protocol: {instance.nonsense}", GapKind.COMMAND_FAILED)
+                is_sound = False
+            elif (crash := instance.crash) is not None:
+                how = f"exited with code {crash.code}" if crash.code >= 0 else f"was ended by signal {-crash.code}"
+                self.gap(
+                    f"{who} {how} at {seconds(crash.time_us)}; it must run until it is stopped", GapKind.COMMAND_FAILED
+                )
+        if is_sound and not any(one.has_requests for one in self._reports.of_role(role)):
+            self.gap(f"the driver did not work as a {role}: the cluster got no such request from it")
+            return False
+        return is_sound
+
+    def _check_role(self, role: Role, end: Event) -> None:
+        reports = self._reports
+        if role is Role.PIPELINE:
+            comparison = compare_transactions(reports, end)
+        else:
+            comparison = (compare_producer if role is Role.PRODUCER else compare_consumers)(reports)
+        self._leave_out_wrong_settings(role, comparison)
+        for gap in comparison.gaps:
+            self.gap(gap)
+        self._compared |= {rule.name: number for rule, number in (+comparison.compared).items() if self._applies(rule)}
+        for rule, damage in comparison.findings:
+            if self._applies(rule):
+                mistake = self._mistakes.get((rule, str(damage.key).rpartition("-")[0]))
+                doubt = None if reports.wire.faults else "No fault was injected, so check the driver too"
+                message = ". ".join(filter(None, (damage.what, mistake, doubt)))
+                self.report(rule, message, damage.event, damage.others, key=damage.key)
+        if not any(one.crash for one in reports.of_role(role)):
+            self._check_progress(role)
+
+    def _leave_out_wrong_settings(self, role: Role, comparison: Comparison) -> None:
+        """Replace the findings that the driver's settings explain by a gap."""
+        partitions = [self._reports.partition(key) for topic in (PRODUCED, OUTPUT) for key in partitions_of(topic)]
+        sends = (send for each in partitions if each.topic == PRODUCED for send in each.sends)
+        reads = (read.answer for each in partitions if each.topic == OUTPUT for read in each.reads)
+        if role is Role.PRODUCER and self._applies(DUPLICATE_SEND) and not any(send.is_idempotent for send in sends):
+            rules, why = [DUPLICATE_SEND, SEND_ORDER], "the producer did not use idempotence"
+        elif role is Role.CONSUMER and any(isinstance(one, AppFetch) and not one.read_committed for one in reads):
+            rules, why = [RETURNED], "the consumer did not fetch with read_committed"
+        else:
+            return
+        comparison.gaps.append(f"{why}; correct the driver's settings, or list the feature as unsupported")
+        comparison.findings = [one for one in comparison.findings if one[0] not in rules]
+        for rule in rules:
+            del comparison.compared[rule]
+
+    def _check_progress(self, role: Role) -> None:
+        found = periods(self._reports, self._facts.serving, self._facts.checked_us)
+        last = {(RECOVERS if one.outage is None else FAILS_OVER)[role]: one for one in found}
+        for rule, period in last.items():
+            standing = Standing(self._reports, role, period)
+            if standing.stall is not None:
+                self._on_stall(rule, standing, standing.stall)
+            elif standing.is_done and self._applies(rule):
+                self._compared[rule.name] = 1
+            elif period.end_us - period.start_us >= standing.limit_us and not standing.is_done and not standing.waits:
+                self.gap(
+                    f"the {role} was not tested {_when(period)}: the driver did not start, or got or sent no records"
+                )
+
+    def _on_stall(self, rule: Rule, standing: Standing, stall: Wait) -> None:
+        period, wire = standing.period, self._reports.wire
+        what = (
+            f"The {standing.role} did not go on {_when(period)}: {stall.what} in "
+            f"{rough_duration(period.end_us - stall.since_us)}"
+        )
+        if wire.facts.doubt:
+            doubt: str | None = wire.facts.doubt
+        elif not self._applies(rule) or not wire.faults:
+            doubt = "no fault was injected, so check the driver first"
+        else:
+            doubt = standing.why_not_the_library(stall)
+        errors = [one.last_error for one in standing.instances if stall.instance in (None, one) and one.last_error]
+        error = max(errors, default=None)
+        said = "" if error is None else f". Its last error, at {seconds(error.time_us)}: {error.message}"
+        if doubt is not None:
+            kind = GapKind.ENVIRONMENT if wire.facts.doubt else GapKind.UNFINISHED
+            self.gap(f"{what[0].lower()}{what[1:]}, but {doubt}{said}", kind)
+            return
+        served = f". Every partition had a leader and enough replicas from {seconds(period.start_us)} on"
+        others = [one.index for one in (period.outage, error) if one is not None]
+        self.report(rule, what + served + said, stall.event, others, key=stall.key or standing.role)
+
+
+def _when(period: Period) -> str:
+    return "after the faults" if period.outage is None else f"while broker {period.outage.node} stayed down"

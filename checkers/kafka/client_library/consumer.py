@@ -1,0 +1,172 @@
+"""Compares what consumers have returned with the log.
+
+After a record, a consumer must return the next committed one. Or it starts again at an offset that the coordinator has
+given it in an OffsetFetch response, as after a rebalance. Each response allows one such start. That needs no rebalance
+callbacks, and no order between the driver's lines and the requests, except that a response precedes its effect.
+
+Example: a consumer returns offsets 7, 8 and 7 of fed-0. That is right if it was told 7 as the committed offset, and
+has not started there before.
+"""
+
+from bisect import bisect_left
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.client_library import rules
+from fencepost.checkers.kafka.client_library.facts import FED, OUTPUT, PRODUCED, partitions_of
+from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Instance, Reports
+from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.guarantees.damage import Damage
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import (
+    AppCommit,
+    AppFetch,
+    AppFetchOffsets,
+    DriverCommit,
+    DriverRebalance,
+    DriverRecord,
+    DriverStart,
+)
+
+_KEYS = [key for topic in (FED, PRODUCED, OUTPUT) for key in partitions_of(topic)]
+
+
+@dataclass(slots=True)
+class _Position:
+    """starts: the responses that it may still start at. told: the last one. is_new: assigned since `last`."""
+
+    last: DriverRecord | None = None
+    starts: list[AppFetchOffsets] = field(default_factory=list)
+    told: AppFetchOffsets | None = None
+    is_new: bool = False
+
+
+class _Partition:
+    """The committed records of one partition, and what has gone wrong with them."""
+
+    def __init__(self, reports: Reports, key: str) -> None:
+        self.key, self._partition = key, reports.partition(key)
+        self._records: dict[int, Identity] = {stored.offset: identity for stored, identity in reports.committed(key)}
+        self._offsets = list(self._records)
+        self._start_offset = 0 if self._partition.log is None else self._partition.log.start_offset
+        self._returned: dict[int, DriverRecord] = {}
+        self.damage: dict[Rule, list[Damage]] = {}
+
+    def follow(self, instance: Instance) -> int:
+        """Check the records that one instance has returned. Return their number."""
+        position, number = _Position(), 0
+        for event in instance.reading:
+            if isinstance(event, DriverStart):
+                position.last = None
+            elif isinstance(event, AppFetchOffsets) and self.key in event.offsets:
+                position.starts.append(event)
+                position.told = event
+            elif isinstance(event, DriverRebalance):
+                position.is_new |= event.is_assigned and self.key in event.partitions
+            elif isinstance(event, DriverRecord) and event.key == self.key:
+                number += 1
+                if event.offset >= self._start_offset and not self._is_committed(event):
+                    continue
+                if event.offset >= self._start_offset:
+                    self._check_step(position, event)
+                position.last, position.is_new = event, False
+        return number
+
+    def check_group(self) -> None:
+        """Check that some consumer has returned each record before the last that any has returned."""
+        last = max(self._returned, default=-1)
+        missing = next((offset for offset in self._offsets if offset < last and offset not in self._returned), None)
+        if missing is not None and rules.SKIPPED not in self.damage:
+            after = self._returned[min(offset for offset in self._returned if offset > missing)]
+            commits = [one.event for each in self._partition.commits.values() for one in each if one.offset > missing]
+            words = f"offset {after.offset} of {self.key}, but no consumer ever returned offset {missing}"
+            self._add(rules.SKIPPED, words, after, *commits[:1])
+
+    def _first_from(self, offset: int) -> int | None:
+        place = bisect_left(self._offsets, offset)
+        return self._offsets[place] if place < len(self._offsets) else None
+
+    def _is_committed(self, record: DriverRecord) -> bool:
+        found = self._records.get(record.offset)
+        if found == (record.id, record.content):
+            self._returned.setdefault(record.offset, record)
+            return True
+        instead = "no committed record" if found is None else "another key or value"
+        self._add(rules.RETURNED, f"offset {record.offset} of {self.key}, where the log has {instead}", record)
+        return False
+
+    def _check_step(self, position: _Position, record: DriverRecord) -> None:
+        last, told = position.last, position.told
+        if last is not None and record.offset == self._first_from(last.offset + 1):
+            return
+        for place, start in enumerate(position.starts):
+            if record.offset == self._first_from(start.offsets[self.key]):
+                del position.starts[: place + 1]
+                return
+        committed = 0 if told is None else max(0, told.offsets[self.key])
+        is_back = last is not None and record.offset <= last.offset
+        # A consumer that gets a partition again may remember its own commit.
+        if position.is_new and is_back and record.offset >= committed:
+            return
+        if last is None and record.offset == self._first_from(committed):
+            return
+        before = "first" if last is None else f"after offset {last.offset}"
+        knowledge = (
+            "had not been told a committed offset"
+            if told is None
+            else f"was last told the committed offset {told.offsets[self.key]} at {seconds(told.time_us)}"
+        )
+        rule = rules.REPEATED if is_back or record.offset < committed else rules.SKIPPED
+        words = f"offset {record.offset} of {self.key} {before}. It {knowledge}"
+        self._add(rule, words, record, *filter(None, (last, told)))
+
+    def _add(self, rule: Rule, words: str, record: DriverRecord, *others: Event) -> None:
+        fetches = [
+            read.answer.index
+            for read in self._partition.reads
+            if isinstance(read.answer, AppFetch)
+            and read.answer.instance == record.instance
+            and read.answer.index < record.index
+            and record.offset in read.offsets
+        ]
+        what = f"At {seconds(record.time_us)} the consumer of instance {record.instance} returned {words}"
+        events = [*(one.index for one in others), *fetches[-2:]]
+        self.damage.setdefault(rule, []).append(Damage(what, "", record, events, self.key))
+
+
+def compare_consumers(reports: Reports) -> Comparison:
+    """Check the records that the consumers have returned, and their commits."""
+    result, instances = Comparison(), reports.of_role(Role.CONSUMER)
+    for key in _KEYS:
+        if reports.partition(key).sends and reports.partition(key).log is None:
+            result.gaps.append(f"{key} has no leader at the end, so its records were not checked")
+            continue
+        partition = _Partition(reports, key)
+        returned = sum(map(partition.follow, instances))
+        partition.check_group()
+        result.compared.update(dict.fromkeys((rules.RETURNED, rules.SKIPPED, rules.REPEATED), returned))
+        for rule, (first, *more) in partition.damage.items():
+            again = f". It happened {count(len(more), 'more time')} in {key}" if more else ""
+            result.findings.append((rule, first._replace(what=first.what + again)))
+    for instance in instances:
+        result.findings += [(rules.COMMIT, damage) for damage in _false_commits(instance)][:1]
+        result.compared[rules.COMMIT] += sum(isinstance(one, DriverCommit) and one.success for one in instance.reading)
+    return result
+
+
+def _false_commits(instance: Instance) -> Iterator[Damage]:
+    """A library may merge commits, or leave out one that it has made before. So a later offset will do."""
+    accepted: dict[str, int] = {}
+    for event in instance.reading:
+        if isinstance(event, AppCommit):
+            accepted |= {key: max(offset, accepted.get(key, -1)) for key, offset in event.offsets.items()}
+        for key, offset in event.offsets.items() if isinstance(event, DriverCommit) and event.success else ():
+            if offset > accepted.get(key, -1):
+                what = (
+                    f"At {seconds(event.time_us)} the consumer of instance {event.instance} reported that it had "
+                    f"committed offset {offset} of {key}, but the coordinator had accepted no such commit from it"
+                )
+                yield Damage(what, "", event, key=key)

@@ -1,0 +1,54 @@
+"""The topics and groups of a run with a driver, and what the header's `client` says about it."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, fields
+from typing import Any, Self
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, ROLE_NEEDS, Role
+
+#: Fencepost writes `fed` and `input`. The producer writes `produced`, and the pipeline copies `input` to `output`.
+#: The consumer reads all but `input`.
+PRODUCED, FED, INPUT, OUTPUT = TOPICS = "produced", "fed", "input", "output"
+PARTITIONS = 3
+GROUPS = {Role.CONSUMER: "consumers", Role.PIPELINE: "pipeline"}
+
+
+def partitions_of(topic: str) -> list[str]:
+    """Return the keys of a topic's partitions."""
+    return [f"{topic}-{index}" for index in range(PARTITIONS)]
+
+
+@dataclass(frozen=True, slots=True)
+class ClientFacts:
+    """roles: that of each instance. unsupported: the features that the library lacks.
+
+    serving: [time in microseconds, whether every partition has had a leader and enough replicas since].
+    can_fail_over: the cluster can do without a broker. has_faults: it is not the run that tries the driver.
+    checked_us: progress is checked up to this time.
+    """
+
+    library: str = ""
+    version: str = ""
+    roles: Sequence[str] = ()
+    unsupported: Sequence[str] = ()
+    serving: Sequence[tuple[int, bool]] = ()
+    can_fail_over: bool = True
+    has_faults: bool = True
+    checked_us: int = 0
+
+    @classmethod
+    def of(cls, header: Mapping[str, Any]) -> Self:
+        given = header["client"]
+        return cls(**{item.name: given[item.name] for item in fields(cls) if item.name in given})
+
+    def instances(self, role: Role) -> list[int]:
+        return [instance for instance, own in enumerate(self.roles) if own == role]
+
+    def lack(self, rule: Rule) -> str | None:
+        """Return why a guarantee is not applicable, if it is not."""
+        role, _, needs = GUARANTEES[rule]
+        missing = next((feature for feature in (*ROLE_NEEDS[role], *needs) if feature in self.unsupported), None)
+        if missing is None and rule is FAILS_OVER[role] and not self.can_fail_over:
+            return "needs every broker"
+        return missing and f"no {missing.replace('_', ' ')}"

@@ -1,0 +1,176 @@
+"""Checks that a library goes on in a *period*: a time in which the cluster serves all partitions, and no fault is
+active, except that one broker may stay down.
+
+In a period, the calls that were open at its start must return. The producer must write to every partition. Each
+group must commit past a record that was written in the period, in every partition. What is left of this is a *wait*.
+A wait that reaches the time limit is a violation. Each step towards its goal starts its time again.
+"""
+
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.application.progress import end_of, limit_us
+from fencepost.checkers.kafka.application.requests import Window
+from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, INPUT, PRODUCED, partitions_of
+from fencepost.checkers.kafka.client_library.reports import Call, Instance, Reports
+from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.guarantees.traffic import Send
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.vocabulary import DriverCall, DriverSend, DriverSendResult, Injected
+
+#: A fault of this length is meant to last until it is ended.
+_LASTING_US = 3_600_000_000
+#: A younger call that began in the period is ordinary work.
+_USUAL_CALL_US = 2_000_000
+#: A driver is alive if it has said so this often, for each second.
+_ALIVE_SHARE = 0.5
+#: A driver that has no open call and has begun none for this long has stopped using its library.
+_IDLE_US = 10_000_000
+
+
+class Period(NamedTuple):
+    """outage: the fault that keeps a broker down, if any."""
+
+    start_us: int
+    end_us: int
+    outage: Injected | None
+
+
+class Wait(NamedTuple):
+    """Something that a role has not done. event: the one that shows what is due. instance: None for all of the role."""
+
+    since_us: int
+    what: str
+    event: Event
+    instance: Instance | None = None
+    key: str | None = None
+
+
+def periods(reports: Reports, serving: Sequence[tuple[int, bool]], now_us: int) -> list[Period]:
+    """Return the periods up to `now_us`. serving: as in `ClientFacts`."""
+    wire, found = reports.wire, []
+    windows = [(one, end_of(one, wire)) for one in wire.faults.values()]
+    edges = {*(time_us for time_us, _ in serving), *(edge for one, end in windows for edge in (one.event.time_us, end))}
+    for start_us, end_us in pairwise([*sorted(edge for edge in edges if edge < now_us), now_us]):
+        active = [one for one, until_us in windows if one.event.time_us <= start_us < until_us]
+        is_serving = next((state for time_us, state in reversed(serving) if time_us <= start_us), False)
+        if is_serving and len(active) <= 1 and all(is_outage(one, reports) for one in active):
+            found.append(Period(start_us, end_us, active[0].event if active else None))
+    return found
+
+
+def is_outage(window: Window, reports: Reports) -> bool:
+    """Whether a fault stops one broker until the user ends it."""
+    fault = window.event
+    return (
+        fault.duration_us >= _LASTING_US
+        and has_trait(fault.f, Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS)
+        and fault.node in reports.wire.header.get("brokers", ())
+    )
+
+
+class Standing:
+    """What one role has left to do at the end of a period.
+
+    lacks_input: Fencepost has not yet written the records that would show progress.
+    stall: the oldest wait, if it has reached the limit.
+    """
+
+    def __init__(self, reports: Reports, role: Role, period: Period) -> None:
+        self._reports, self.role, self.period = reports, role, period
+        self.instances = reports.of_role(role)
+        self.limit_us = limit_us(reports.wire)
+        self.lacks_input = False
+        self.waits = [*self._open_calls(), *(self._writes() if role is Role.PRODUCER else self._reads())]
+        self.stall = next((one for one in self.waits if period.end_us - one.since_us >= self.limit_us), None)
+
+    @property
+    def is_done(self) -> bool:
+        return not self.waits and not self.lacks_input and all(one.alive_us for one in self.instances)
+
+    def why_not_the_library(self, wait: Wait) -> str | None:
+        """Return why the driver or the machine may be the cause of a stall."""
+        end_us = self.period.end_us
+        for instance in self.instances if wait.instance is None else [wait.instance]:
+            signs = bisect_left(instance.alive_us, end_us) - bisect_left(instance.alive_us, end_us - self.limit_us)
+            if signs < _ALIVE_SHARE * self.limit_us / 1_000_000:
+                return "the driver did not print `alive` each second, so it or the machine may have stood still"
+            if not any(self._is_open(call) or call.begin.time_us > end_us - _IDLE_US for call in instance.calls):
+                return "the driver had stopped calling its library"
+        return None
+
+    def _is_open(self, call: Call) -> bool:
+        return call.begin.time_us <= self.period.end_us and (call.end is None or call.end.time_us > self.period.end_us)
+
+    def _open_calls(self) -> Iterator[Wait]:
+        start_us, end_us, _ = self.period
+        for instance in self.instances:
+            due = (
+                call.begin
+                for call in instance.calls
+                if self._is_open(call)
+                and not (isinstance(call.begin, DriverCall) and call.begin.is_endless)
+                and call.begin.time_us <= max(start_us, end_us - _USUAL_CALL_US)
+            )
+            if (begin := next(due, None)) is not None:
+                what = (
+                    f"{begin.method} was called at {seconds(begin.time_us)}, and did not return"
+                    if isinstance(begin, DriverCall)
+                    else f"record {begin.record} was sent at {seconds(begin.time_us)}, and got no result"
+                )
+                key = partitions_of(PRODUCED)[begin.partition] if isinstance(begin, DriverSend) else None
+                yield Wait(max(start_us, begin.time_us), what, begin, instance, key)
+
+    def _writes(self) -> Iterator[Wait]:
+        start_us, end_us, _ = self.period
+        tried: dict[int, Event] = {}
+        written: set[int] = set()
+        for call in self._reports.sends.values():
+            begin, end = call.begin, call.end
+            if isinstance(begin, DriverSend) and start_us <= begin.time_us <= end_us:
+                tried.setdefault(begin.partition, begin)
+                if isinstance(end, DriverSendResult) and end.message is None and end.time_us <= end_us:
+                    written.add(begin.partition)
+        for index, key in enumerate(partitions_of(PRODUCED)):
+            self.lacks_input |= index not in tried
+            if index in tried and index not in written:
+                yield Wait(tried[index].time_us, f"no send to {key} succeeded", tried[index], key=key)
+
+    def _reads(self) -> Iterator[Wait]:
+        fed = partitions_of(FED if self.role is Role.CONSUMER else INPUT)
+        for key in [*fed, *partitions_of(PRODUCED)] if self.role is Role.CONSUMER else fed:
+            if (goal := self._first_write(key)) is None:
+                self.lacks_input |= key in fed
+                continue
+            steps = {}
+            if self.role is Role.CONSUMER:
+                records = sorted(one for instance in self.instances for one in instance.returned() if one.key == key)
+                steps["no consumer returned"] = [(one.offset + 1, one.time_us) for one in records]
+            # Only where records keep coming is a driver sure to commit again.
+            if key in fed:
+                commits = self._reports.partition(key).commits.get(GROUPS[self.role], ())
+                steps["the group did not commit"] = [(one.offset, one.event.time_us) for one in commits]
+            yield from filter(None, (self._behind(goal, key, words, own) for words, own in steps.items()))
+
+    def _first_write(self, key: str) -> Send | None:
+        start_us, end_us, _ = self.period
+        sends = (send for send in self._reports.partition(key).sends if send.sent.time_us >= start_us)
+        return next(
+            (one for one in sends if one.promise and one.promise.time_us <= end_us and one.offset is not None), None
+        )
+
+    def _behind(self, goal: Send, key: str, words: str, steps: Sequence[tuple[int, int]]) -> Wait | None:
+        """steps: the offset that was reached, and when."""
+        assert goal.promise is not None
+        assert goal.offset is not None
+        reached, since_us = 0, goal.promise.time_us
+        for offset, time_us in steps:
+            if offset > reached and time_us <= self.period.end_us:
+                reached, since_us = offset, max(since_us, time_us)
+        if reached > goal.offset:
+            return None
+        return Wait(since_us, f"{words} the records of {key} from offset {reached} on", goal.promise, key=key)

@@ -1,0 +1,231 @@
+"""Reads what the instances of a driver have printed, beside their requests."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.client_library.facts import PARTITIONS, PRODUCED, ClientFacts
+from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.guarantees.damage import Damage
+from fencepost.checkers.kafka.guarantees.traffic import Partition, Send, Stored
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import (
+    OBSERVATIONS,
+    AppCommit,
+    AppFetchOffsets,
+    AppRequest,
+    DriverAlive,
+    DriverBegin,
+    DriverCall,
+    DriverCommit,
+    DriverEnd,
+    DriverError,
+    DriverExit,
+    DriverLine,
+    DriverNonsense,
+    DriverRebalance,
+    DriverRecord,
+    DriverReturn,
+    DriverSend,
+    DriverSendResult,
+    DriverStart,
+    NodeStopped,
+)
+
+_OWN_LINES = {
+    Role.PRODUCER: (DriverSend, DriverSendResult),
+    Role.CONSUMER: (DriverRecord, DriverCommit),
+    Role.PIPELINE: (DriverBegin, DriverEnd),
+}
+
+#: The hashes of a record's key and value.
+Identity = tuple[str | None, str | None]
+
+
+@dataclass(slots=True)
+class Comparison:
+    """The result of a role's checks. compared: for each rule, how many reports could have broken it."""
+
+    findings: list[tuple[Rule, Damage]] = field(default_factory=list)
+    compared: Counter[Rule] = field(default_factory=Counter)
+    gaps: list[str] = field(default_factory=list)
+
+
+@dataclass(slots=True, eq=False)
+class Call:
+    """A call of the library or a send. end: its result, or the end of its process."""
+
+    begin: DriverCall | DriverSend
+    end: Event | None = None
+
+
+class Transaction(NamedTuple):
+    begin: DriverBegin
+    end: DriverEnd | None = None
+
+
+@dataclass(slots=True)
+class Instance:
+    """One instance of the driver, through all its processes.
+
+    calls: with its sends, in their order. reading: what decides where its consumer is, in order.
+    alive_us: when it has shown that it is alive. last_error: the last that its library has reported.
+    nonsense: its first breach of the protocol. crash: the first exit that it had not announced.
+    """
+
+    role: Role
+    calls: list[Call] = field(default_factory=list)
+    reading: list[DriverStart | DriverRecord | DriverRebalance | DriverCommit | AppFetchOffsets | AppCommit] = field(
+        default_factory=list
+    )
+    alive_us: list[int] = field(default_factory=list)
+    last_error: DriverError | DriverReturn | DriverSendResult | None = None
+    nonsense: str | None = None
+    crash: DriverExit | None = None
+    has_requests: bool = False
+    may_exit: bool = False
+    #: By the method or by the record's key.
+    open_calls: dict[tuple[bool, str], list[Call]] = field(default_factory=lambda: defaultdict(list))
+
+    def end_process(self, event: Event) -> None:
+        for calls in self.open_calls.values():
+            for call in calls:
+                call.end = event
+        self.open_calls.clear()
+
+    def returned(self) -> Iterator[DriverRecord]:
+        return (one for one in self.reading if isinstance(one, DriverRecord))
+
+
+class Reports:
+    """wire: the requests and the logs. sends, transactions: by their names."""
+
+    CONSUMES = frozenset(f for f, kind in OBSERVATIONS.items() if issubclass(kind, DriverLine)).union(
+        ApplicationReader.consumes or ()
+    )
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        self.wire = ApplicationReader(header, state)
+        self.facts = ClientFacts.of(header)
+        self.instances = [Instance(Role(role)) for role in self.facts.roles]
+        self.sends: dict[str, Call] = {}
+        self.transactions: dict[str, Transaction] = {}
+
+    def of_role(self, role: Role) -> list[Instance]:
+        return [one for one in self.instances if one.role is role]
+
+    def partition(self, key: str) -> Partition:
+        """Return a partition as the requests and the final log show it."""
+        return self.wire.partitions.get(key) or Partition(key)
+
+    def identities(self, send: Send) -> list[Identity]:
+        """Return those of the records in a batch of a Produce request; none if it could not be read."""
+        contents = self.wire.contents.get(send)
+        return [] if contents is None else list(zip(contents.ids, contents.values, strict=True))
+
+    def committed(self, key: str) -> Iterator[tuple[Stored, Identity]]:
+        """Yield the committed records of a partition's final log."""
+        log = self.partition(key).log
+        for offset, _, send in () if log is None else log.batches:
+            assert send is not None
+            for place, identity in enumerate(self.identities(send)):
+                yield Stored(offset + place, send, place), identity
+
+    def attempts(self, key: str, identity: Identity) -> list[int]:
+        """Return the events of the Produce requests that had this record."""
+        sends = (send for send in self.partition(key).sends if identity in self.identities(send))
+        return [index for send in sends for index in send.events]
+
+    def take(self, event: Event) -> None:
+        if isinstance(event, DriverLine):
+            instance = self.instances[event.instance]
+            why = self._why_misplaced(event, instance) or self._on_line(event, instance)
+            instance.nonsense = instance.nonsense or (why and f"at {seconds(event.time_us)} {why}")
+            return
+        self.wire.feed(event)
+        if isinstance(event, NodeStopped) and event.node in self.wire.facts.hosts:
+            self.instances[self.wire.facts.hosts.index(event.node)].end_process(event)
+        elif isinstance(event, AppRequest) and self.wire.is_own(event):
+            self.instances[event.instance].has_requests = True
+            if event.type == OK and isinstance(event, AppFetchOffsets | AppCommit):
+                self.instances[event.instance].reading.append(event)
+
+    def _why_misplaced(self, line: DriverLine, instance: Instance) -> str | None:
+        for role, kinds in _OWN_LINES.items():
+            if role is not instance.role and isinstance(line, kinds):
+                return f"it printed a line that only a {role} has"
+        return None
+
+    def _on_line(self, line: DriverLine, instance: Instance) -> str | None:
+        """Return how the line breaks the protocol, if it does."""
+        if isinstance(line, DriverError | DriverReturn | DriverSendResult) and line.message is not None:
+            instance.last_error = line
+        match line:
+            case DriverNonsense():
+                return line.message
+            case DriverAlive():
+                instance.alive_us.append(line.time_us)
+            case DriverStart():
+                instance.end_process(line)
+                instance.may_exit = False
+                instance.reading.append(line)
+                instance.alive_us.append(line.time_us)
+            case DriverExit():
+                instance.end_process(line)
+                instance.crash = instance.crash or (None if instance.may_exit else line)
+                instance.may_exit = False
+            case DriverError():
+                instance.may_exit |= line.is_fatal and instance.role is Role.PIPELINE
+            case DriverCall() | DriverSend():
+                return self._begin_call(line, instance)
+            case DriverReturn() | DriverSendResult():
+                return self._end_call(line, instance)
+            case DriverRecord() | DriverRebalance() | DriverCommit():
+                instance.reading.append(line)
+            case DriverBegin() | DriverEnd():
+                return self._on_transaction(line)
+        return None
+
+    def _begin_call(self, line: DriverCall | DriverSend, instance: Instance) -> str | None:
+        call = Call(line)
+        if isinstance(line, DriverSend):
+            if not 0 <= line.partition < PARTITIONS:
+                return f"it sent a record to partition {line.partition}, which {PRODUCED} does not have"
+            if self.sends.setdefault(line.record, call) is not call:
+                return f"it sent the key {line.record} a second time"
+        instance.calls.append(call)
+        instance.open_calls[_name_of(line)].append(call)
+        return None
+
+    def _end_call(self, line: DriverReturn | DriverSendResult, instance: Instance) -> str | None:
+        name = _name_of(line)
+        if calls := instance.open_calls.get(name):
+            calls.pop().end = line
+            if not calls:
+                del instance.open_calls[name]
+            return None
+        # A fault may have stopped the host while the last lines were still in the pipe.
+        late = next((one for one in reversed(instance.calls) if _name_of(one.begin) == name), None)
+        if late is not None and isinstance(late.end, NodeStopped):
+            late.end = line
+            return None
+        return f"it reported the result of {name[1]}, which it had not begun or had reported before"
+
+    def _on_transaction(self, line: DriverBegin | DriverEnd) -> str | None:
+        known = self.transactions.get(line.transaction)
+        if isinstance(line, DriverBegin) and known is None:
+            self.transactions[line.transaction] = Transaction(line)
+        elif isinstance(line, DriverEnd) and known is not None and known.end is None:
+            self.transactions[line.transaction] = Transaction(known.begin, line)
+        else:
+            return f"it did not begin the transaction {line.transaction} once and then end it once"
+        return None
+
+
+def _name_of(line: DriverCall | DriverReturn | DriverSend | DriverSendResult) -> tuple[bool, str]:
+    return (True, line.record) if isinstance(line, DriverSend | DriverSendResult) else (False, line.method)

@@ -1,0 +1,96 @@
+"""The guarantees of a client library, by the role in which a driver tests them."""
+
+from enum import StrEnum
+from typing import NamedTuple
+
+from fencepost.checkers.core.rule import Rule
+
+
+class Role(StrEnum):
+    """What an instance of a driver does."""
+
+    PRODUCER = "producer"
+    CONSUMER = "consumer"
+    PIPELINE = "pipeline"
+
+
+class Feature(StrEnum):
+    """What a library may lack. A driver lists these as `unsupported`."""
+
+    PRODUCER = "producer"
+    IDEMPOTENCE = "idempotence"
+    ORDERING = "ordering"
+    CONSUMER = "consumer"
+    COMMIT_RESULTS = "commit_results"
+    TRANSACTIONS = "transactions"
+    GROUP_METADATA = "group_metadata"
+
+
+class Guarantee(NamedTuple):
+    """A row of the table. needs: the features that it needs besides those of its role."""
+
+    role: Role
+    title: str
+    needs: tuple[Feature, ...] = ()
+
+
+ROLE_NEEDS = {
+    Role.PRODUCER: (Feature.PRODUCER,),
+    Role.CONSUMER: (Feature.CONSUMER,),
+    Role.PIPELINE: (Feature.PRODUCER, Feature.CONSUMER, Feature.TRANSACTIONS),
+}
+
+
+def _rule(name: str, statement: str, source: str = "manual") -> Rule:
+    return Rule(name, statement, source, assumes=())
+
+
+LOST_SEND = _rule("NoLostSend", "A record whose send has succeeded is in the log.")
+SEND_OFFSET = _rule("SendOffset", "A record is at the offset that its send has reported.")
+DUPLICATE_SEND = _rule("NoDuplicateSend", "An idempotent producer writes the record of one send only once.", "KIP-98")
+SEND_ORDER = _rule("SendOrder", "An idempotent producer writes successful sends in the order of their calls.", "KIP-98")
+RETURNED = _rule(
+    "ReturnedAsCommitted", "A consumer returns only committed records, each with its own offset.", "KIP-98"
+)
+SKIPPED = _rule("NoSkippedRecord", "Neither a consumer nor its group passes a record without returning it.")
+REPEATED = _rule("NoRepeatedRecord", "A consumer goes back only to the offset that its group has committed.")
+COMMIT = _rule("CommitAccepted", "A commit succeeds only if the coordinator has accepted it.")
+VISIBLE = _rule("CommittedVisible", "All records of a transaction whose commit has succeeded are committed.", "KIP-98")
+INVISIBLE = _rule("AbortedInvisible", "No record of a transaction whose abort has succeeded is committed.", "KIP-98")
+ONCE = _rule("CopiedOnce", "A pipeline commits one output for each input whose offset it commits.", "KIP-447")
+
+_GOES_ON = {
+    Role.PRODUCER: "a producer answers every send, and writes to every partition",
+    Role.CONSUMER: "a consumer's calls return, and its group reads and commits every partition",
+    Role.PIPELINE: "a pipeline's calls return, and it commits transactions for every partition",
+}
+RECOVERS = {role: _rule(f"{role.title()}Recovers", f"After the faults, {words}.") for role, words in _GOES_ON.items()}
+FAILS_OVER = {
+    role: _rule(f"{role.title()}FailsOver", f"While one broker stays down, {words}.")
+    for role, words in _GOES_ON.items()
+}
+
+
+def _progress(role: Role) -> dict[Rule, Guarantee]:
+    return {
+        RECOVERS[role]: Guarantee(role, "goes on after the faults"),
+        FAILS_OVER[role]: Guarantee(role, "goes on while a broker is down"),
+    }
+
+
+GUARANTEES: dict[Rule, Guarantee] = {
+    LOST_SEND: Guarantee(Role.PRODUCER, "a successful send is in the log"),
+    SEND_OFFSET: Guarantee(Role.PRODUCER, "at the reported offset"),
+    DUPLICATE_SEND: Guarantee(Role.PRODUCER, "once", (Feature.IDEMPOTENCE,)),
+    SEND_ORDER: Guarantee(Role.PRODUCER, "in order", (Feature.IDEMPOTENCE, Feature.ORDERING)),
+    **_progress(Role.PRODUCER),
+    RETURNED: Guarantee(Role.CONSUMER, "returns only committed records"),
+    SKIPPED: Guarantee(Role.CONSUMER, "skips none"),
+    REPEATED: Guarantee(Role.CONSUMER, "goes back only to a commit"),
+    COMMIT: Guarantee(Role.CONSUMER, "a successful commit was accepted", (Feature.COMMIT_RESULTS,)),
+    **_progress(Role.CONSUMER),
+    VISIBLE: Guarantee(Role.PIPELINE, "a commit makes all visible"),
+    INVISIBLE: Guarantee(Role.PIPELINE, "an abort makes nothing visible"),
+    ONCE: Guarantee(Role.PIPELINE, "each input is copied once"),
+    **_progress(Role.PIPELINE),
+}

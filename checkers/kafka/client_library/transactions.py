@@ -1,0 +1,67 @@
+"""Compares the reported ends of a pipeline's transactions with its output.
+
+An output has the key of its input, and the name of its transaction as its value. A transaction whose end was not
+reported may be committed or not; either way, each input must have one output.
+"""
+
+from collections.abc import Iterator
+
+from fencepost.checkers.kafka.application import rules as application_rules
+from fencepost.checkers.kafka.application.pipelines import Pipeline
+from fencepost.checkers.kafka.application.progress import Progress
+from fencepost.checkers.kafka.client_library import rules
+from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, partitions_of
+from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Reports, Transaction
+from fencepost.checkers.kafka.guarantees.damage import Damage
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import DriverBegin, DriverEnd
+
+
+def compare_transactions(reports: Reports, end: Event) -> Comparison:
+    """Check commits, aborts, and that each input is copied once. end: the last event of the history."""
+    result, wire = Comparison(), reports.wire
+    pipeline = Pipeline(wire, Progress(wire, end.time_us), [INPUT], [OUTPUT], end)
+    # The input goes on to the end, so the gap about records that are left does not count.
+    result.gaps += pipeline.gaps
+    for partition in wire.of_topics([INPUT, OUTPUT]):
+        if partition.log is None or partition.log.start_offset:
+            result.gaps.append(f"{partition.key} is not complete at the end, so the transactions were not checked")
+    if result.gaps:
+        return result
+    visible = {identity for key in partitions_of(OUTPUT) for _, identity in reports.committed(key)}
+    result.compared[rules.ONCE] = len(visible)
+    for rule, damage, _ in pipeline.findings():
+        if rule in (application_rules.SKIPPED, application_rules.REPEATED):
+            result.findings.append((rules.ONCE, damage._replace(key=OUTPUT)))
+    for rule, is_committed in ((rules.VISIBLE, True), (rules.INVISIBLE, False)):
+        ended = [one for one in reports.transactions.values() if one.end and one.end.is_committed == is_committed]
+        result.compared[rule] = len(ended)
+        if wrong := list(_contradicted(ended, visible)):
+            result.findings.append((rule, _damage(reports, *wrong[0], len(wrong) - 1)))
+    return result
+
+
+def _contradicted(
+    transactions: list[Transaction], visible: set[Identity]
+) -> Iterator[tuple[DriverBegin, DriverEnd, list[Identity]]]:
+    for begin, end in transactions:
+        assert end is not None
+        outputs: list[Identity] = [(one, begin.content) for one in begin.ids]
+        if wrong := [one for one in outputs if (one in visible) != end.is_committed]:
+            yield begin, end, wrong
+
+
+def _damage(reports: Reports, begin: DriverBegin, end: DriverEnd, wrong: list[Identity], more: int) -> Damage:
+    verb, state = ("committed", "not committed") if end.is_committed else ("aborted", "committed")
+    requests = [index for key in partitions_of(OUTPUT) for index in reports.attempts(key, wrong[0])]
+    return Damage(
+        f"At {seconds(end.time_us)} the producer of instance {end.instance} reported that the transaction "
+        f"{end.transaction} was {verb}, but {len(wrong)} of its {count(len(begin.ids), 'record')} "
+        f"{'is' if len(wrong) == 1 else 'are'} {state}" + (f". It happened {count(more, 'more time')}" if more else ""),
+        "",
+        end,
+        [begin.index, *requests],
+        OUTPUT,
+    )

@@ -1,0 +1,270 @@
+// A driver for Kafka's Java client. In examples/drivers (-Dkafka.version=3.9.1 chooses another version):
+//
+//   mvn -q -f java dependency:copy-dependencies && javac -cp 'java/target/dependency/*' -d java/target java/Driver.java
+//   fencepost client -- java -XX:TieredStopAtLevel=1 -cp 'java/target:java/target/dependency/*' Driver
+
+import com.google.gson.Gson;
+import com.google.gson.JsonObject;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+
+public class Driver {
+    static class NewRecord {
+        int partition, size;
+    }
+
+    static class Step {
+        List<NewRecord> records;
+        boolean wait, commit;
+        long pause_ms;
+    }
+
+    static class Job {
+        String role, output;
+        List<String> inputs;
+        boolean cooperative;
+        long close_after_ms;
+        JsonObject producer, consumer;
+        Map<String, String> properties;
+        List<Step> steps;
+    }
+
+    /** A pipeline gives up after so many errors with the same records. */
+    static final int ATTEMPTS = 3;
+    static final Gson JSON = new Gson();
+    static final Job JOB = JSON.fromJson(System.getenv("FENCEPOST_JOB"), Job.class);
+    static final long STARTED = System.currentTimeMillis() % 10_000_000;
+    static int names, steps;
+
+    public static void main(String[] arguments) throws IOException, InterruptedException {
+        Properties build = new Properties();
+        build.load(KafkaProducer.class.getResourceAsStream("/kafka/kafka-version.properties"));
+        say("startup_complete", "library", "kafka-clients", "version", build.get("version"));
+        var timer = Executors.newSingleThreadScheduledExecutor();
+        timer.scheduleWithFixedDelay(() -> say("alive"), 1, 1, TimeUnit.SECONDS);
+        try {
+            if (JOB.role.equals("producer")) produce(newProducer());
+            if (JOB.role.equals("pipeline")) pipeline(newProducer());
+            while (JOB.role.equals("consumer")) consume(newConsumer());
+        } finally {
+            timer.shutdown();
+        }
+    }
+
+    // The protocol
+
+    static void say(String name, Object... fields) {
+        Map<Object, Object> line = new HashMap<>(Map.of("name", name));
+        for (int i = 0; i < fields.length; i += 2) line.put(fields[i], fields[i + 1]);
+        System.out.println(JSON.toJson(line));
+    }
+
+    /** Reports a call that may block, and its end. */
+    static void call(String method, Runnable action) {
+        say("call", "method", method);
+        try {
+            action.run();
+        } catch (RuntimeException error) {
+            say("return", "method", method, "error", error.toString());
+            throw error;
+        }
+        say("return", "method", method);
+    }
+
+    static boolean succeeds(String method, Runnable action) {
+        try {
+            call(method, action);
+            return true;
+        } catch (KafkaException error) {
+            return false;
+        }
+    }
+
+    /** After a timeout, a transactional call has to be repeated. */
+    static void patiently(String method, Runnable action) {
+        while (true) {
+            try {
+                call(method, action);
+                return;
+            } catch (TimeoutException error) {
+                if (!String.valueOf(error.getMessage()).startsWith("Timeout expired after")) throw error;
+            }
+        }
+    }
+
+    static String newName() {
+        return STARTED + "-" + ++names;
+    }
+
+    static Step nextStep() {
+        return JOB.steps.get(steps++ % JOB.steps.size());
+    }
+
+    static Map<String, Object> place(TopicPartition where, long offset) {
+        return Map.of("topic", where.topic(), "partition", where.partition(), "offset", offset);
+    }
+
+    // The clients
+
+    static Map<String, Object> config(JsonObject settings) {
+        Map<String, Object> config = new HashMap<>();
+        config.put("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
+        settings.asMap().forEach((name, value) -> config.put(name, value.getAsString()));
+        if (JOB.cooperative) config.put("partition.assignment.strategy", CooperativeStickyAssignor.class.getName());
+        config.putAll(JOB.properties);
+        if ("consumer".equals(config.get("group.protocol"))) {
+            config.keySet().removeAll(
+                List.of("session.timeout.ms", "heartbeat.interval.ms", "partition.assignment.strategy"));
+        }
+        if (config.remove("ssl.ca.location") instanceof String path) {
+            config.putAll(Map.of("ssl.truststore.type", "PEM", "ssl.truststore.location", path));
+        }
+        if (config.remove("sasl.username") instanceof String user) {
+            boolean isPlain = "PLAIN".equals(config.get("sasl.mechanism"));
+            config.put("sasl.jaas.config", "org.apache.kafka.common.security.%s required username=%s password=%s;"
+                .formatted(isPlain ? "plain.PlainLoginModule" : "scram.ScramLoginModule",
+                    quoted(user), quoted((String) config.remove("sasl.password"))));
+        }
+        return config;
+    }
+
+    static String quoted(String text) {
+        return '"' + text.replace("\\", "\\\\").replace("\"", "\\\"") + '"';
+    }
+
+    static KafkaProducer<String, String> newProducer() {
+        return new KafkaProducer<>(config(JOB.producer), new StringSerializer(), new StringSerializer());
+    }
+
+    static KafkaConsumer<String, String> newConsumer() {
+        var consumer = new KafkaConsumer<>(config(JOB.consumer), new StringDeserializer(), new StringDeserializer());
+        consumer.subscribe(JOB.inputs, new ConsumerRebalanceListener() {
+            public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
+                say("partitions_assigned", "partitions", partitions.stream().map(one -> place(one, -1)).toList());
+            }
+
+            public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
+                say("partitions_revoked", "partitions", partitions.stream().map(one -> place(one, -1)).toList());
+            }
+        });
+        return consumer;
+    }
+
+    static List<ConsumerRecord<String, String>> poll(KafkaConsumer<String, String> consumer) {
+        List<ConsumerRecord<String, String>> records = new ArrayList<>();
+        succeeds("poll", () -> consumer.poll(Duration.ofMillis(500)).forEach(records::add));
+        return records;
+    }
+
+    static Map<TopicPartition, OffsetAndMetadata> offsetsAfter(List<ConsumerRecord<String, String>> records) {
+        Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
+        for (var one : records) {
+            offsets.put(new TopicPartition(one.topic(), one.partition()), new OffsetAndMetadata(one.offset() + 1));
+        }
+        return offsets;
+    }
+
+    // The roles
+
+    static void produce(KafkaProducer<String, String> producer) throws InterruptedException {
+        while (true) {
+            Step step = nextStep();
+            for (NewRecord one : step.records) {
+                String key = newName(), value = key + ".".repeat(one.size);
+                say("producer_send", "key", key, "value", value, "partition", one.partition);
+                try {
+                    producer.send(new ProducerRecord<>(JOB.output, one.partition, key, value), (result, error) -> {
+                        if (error == null) say("producer_send_success", "key", key, "offset", result.offset());
+                        else say("producer_send_error", "key", key, "message", error.toString());
+                    });
+                } catch (KafkaException error) {
+                    say("producer_send_error", "key", key, "message", error.toString());
+                }
+            }
+            if (step.wait) call("flush", producer::flush);
+            Thread.sleep(step.pause_ms);
+        }
+    }
+
+    static void consume(KafkaConsumer<String, String> consumer) throws InterruptedException {
+        boolean commits = !JOB.consumer.get("enable.auto.commit").getAsBoolean();
+        long end = JOB.close_after_ms == 0 ? Long.MAX_VALUE : System.currentTimeMillis() + JOB.close_after_ms;
+        while (System.currentTimeMillis() < end) {
+            Step step = nextStep();
+            var records = poll(consumer);
+            for (var one : records) {
+                say("record_data", "topic", one.topic(), "partition", one.partition(), "offset", one.offset(),
+                    "key", one.key(), "value", one.value());
+            }
+            if (commits && step.commit && !records.isEmpty()) {
+                var offsets = offsetsAfter(records);
+                boolean success = succeeds("commitSync", () -> consumer.commitSync(offsets));
+                say("offsets_committed", "success", success, "offsets",
+                    offsets.entrySet().stream().map(one -> place(one.getKey(), one.getValue().offset())).toList());
+            }
+            Thread.sleep(step.pause_ms);
+        }
+        succeeds("close", consumer::close);
+    }
+
+    static void pipeline(KafkaProducer<String, String> producer) throws InterruptedException {
+        try {
+            patiently("initTransactions", producer::initTransactions);
+            var consumer = newConsumer();
+            while (true) {
+                var records = poll(consumer);
+                if (!records.isEmpty()) copy(producer, records, consumer.groupMetadata());
+            }
+        } catch (KafkaException | IllegalStateException error) {
+            say("fatal_error", "message", error.toString());
+            System.exit(75);
+        }
+    }
+
+    /** Repeats the records in new transactions until one is committed. */
+    static void copy(KafkaProducer<String, String> producer, List<ConsumerRecord<String, String>> records,
+                     ConsumerGroupMetadata member) throws InterruptedException {
+        boolean isCommitted = false;
+        for (int failures = 0; !isCommitted; ) {
+            Step step = nextStep();
+            String name = newName();
+            say("transaction_begun", "transaction", name, "keys", records.stream().map(ConsumerRecord::key).toList());
+            producer.beginTransaction();
+            try {
+                call("send", () -> records.forEach(
+                    one -> producer.send(new ProducerRecord<>(JOB.output, one.partition(), one.key(), name))));
+                if (step.wait) call("flush", producer::flush);
+                patiently("sendOffsetsToTransaction",
+                    () -> producer.sendOffsetsToTransaction(offsetsAfter(records), member));
+                if (step.commit) patiently("commitTransaction", producer::commitTransaction);
+                isCommitted = step.commit;
+            } catch (KafkaException error) {
+                if (++failures == ATTEMPTS) throw error;
+            }
+            if (!isCommitted) patiently("abortTransaction", producer::abortTransaction);
+            say(isCommitted ? "transaction_committed" : "transaction_aborted", "transaction", name);
+            Thread.sleep(step.pause_ms);
+        }
+    }
+}

@@ -1,0 +1,146 @@
+"""`fencepost client`: test a Kafka client library."""
+
+import shutil
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.commands.application import CAMPAIGN, CLUSTER, SCENARIO_LIST, read_cluster, run_plan
+from fencepost.harness.cli.options import Option, declared
+from fencepost.harness.cli.values import TIME, IntRange, Text
+from fencepost.harness.text.plain import say
+from fencepost.histories.errors import EXIT_UNKNOWN, InputError
+
+if TYPE_CHECKING:
+    from fencepost.harness.search.results import Campaign
+    from fencepost.harness.text.printer import Printer
+
+LIBRARIES = ("kafka-python", "aiokafka", "confluent-kafka")
+_TIME_LIMIT_US = 300_000_000
+_MOST_JOBS, _JOBS_PER_CPU = 12, 3
+#: The options of `exec` that the driver protocol decides, with the values that stand for "not given".
+_FIXED: dict[str, Any] = {"topics": (), "pipelines": (), "key": None, "allow": (), "instances": 1}
+#: Those whose defaults differ here.
+_OWN = (
+    Option("--runs", IntRange(1, 50), "Number of seeds, after one run without faults.", "as many as fit"),
+    shared.TIME_LIMIT.here(unset="5m, unless --runs or --schedule is given"),
+    shared.JOBS.here("Runs mostly wait.", "three for each CPU, at most 12", callback=None),
+    shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="90s"),
+)
+_SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(own.name for own in _OWN))]
+
+
+@click.command(short_help="Test a Kafka client library against a failing cluster.", epilog=SCENARIO_LIST)
+@click.argument("words", metavar="LIBRARY | -- COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
+@Option("--python", Text("PATH"), "The Python that has LIBRARY. It needs nothing else.", "Fencepost's own")
+@Option("--client-property", Text("NAME=VALUE"), "Give the library's clients this property.", multiple=True)
+@Option("--timeout", TIME, "A run is UNKNOWN if it takes longer.", default="10m")
+@declared(*_OWN, *_SHARED)
+def client(words: tuple[str, ...], python: str | None, client_property: tuple[str, ...], **options: Any) -> int:
+    """Run a client library as an idempotent producer, a group consumer and a transactional pipeline under random
+    faults. Compare what it tells its caller with the log, and demand that it goes on.
+
+    \b
+    fencepost client aiokafka
+    fencepost client confluent-kafka --python .venv-old/bin/python --runs 50
+    fencepost client --json -- ./my-driver
+
+    LIBRARY is kafka-python, aiokafka or confluent-kafka. COMMAND is a driver for any other; see the driver protocol
+    in the manual. The first failure is repeated and shrunk.
+    """
+    from fencepost.harness.application.instances import Command
+    from fencepost.harness.client import driver, perform
+    from fencepost.harness.real.system.signals import interruptible
+
+    words, properties = _command(words, python), _properties(client_property)
+    if options["timeout"] == 0:
+        raise InputError("--timeout must be longer than 0")
+    options |= _FIXED | perform.CLUSTER
+    options["schedules"], arguments = read_cluster(options)
+    _choose_defaults(options)
+    try:
+        with interruptible():
+            library = driver.describe(words, properties, options["timeout"] / 1_000_000)
+    except driver.DriverError as error:
+        return _fail(str(error), options)
+    plan = perform.ClientPlan(
+        Command(words, None, perform.RESTARTS),
+        perform.perform,
+        arguments,
+        timeout_us=options["timeout"],
+        draw_from=options["faults"],
+        name="client",
+        reduced_rules=1,
+        episode_factor=2,
+        library=library,
+        properties=properties,
+    )
+    say(f"fencepost: testing {library.name} {library.version}", err=True)
+    return run_plan(plan, options, _report)
+
+
+def _command(words: Sequence[str], python: str | None) -> tuple[str, ...]:
+    """Return the driver's command. Raises InputError."""
+    from fencepost.harness.client.driver import shipped_driver
+    from fencepost.histories.suggestions import did_you_mean
+
+    name = words[0].lower().replace("_", "-")
+    if name in LIBRARIES and words[1:]:
+        raise InputError(f"{words[1]}: give one library, and its settings with --client-property NAME=VALUE")
+    if python is not None and name not in LIBRARIES:
+        raise InputError(f"--python: use it with one of {', '.join(LIBRARIES)}")
+    command = shipped_driver(name, python) if name in LIBRARIES else words
+    if shutil.which(command[0]) is None:
+        hint = "" if python else f", and no such library; {did_you_mean(name, LIBRARIES)}"
+        raise InputError(f"{command[0]}: there is no such executable program{hint}")
+    return tuple(command)
+
+
+def _properties(texts: Sequence[str]) -> dict[str, str]:
+    pairs = [text.partition("=") for text in texts]
+    if not all(name.strip() and equals for name, equals, _ in pairs):
+        raise InputError("--client-property: write NAME=VALUE, such as linger.ms=20")
+    return {name.strip(): value for name, _, value in pairs}
+
+
+def _choose_defaults(options: dict[str, Any]) -> None:
+    from fencepost.harness.search.campaign import available_cpus
+
+    if options["runs"] is None and options["time_limit"] is None:
+        options |= {"runs": len(options["schedules"])} if options["schedules"] else {"time_limit": _TIME_LIMIT_US}
+    most = 1 if options["port"] else _MOST_JOBS
+    options["jobs"] = options["jobs"] or min(most, _JOBS_PER_CPU * available_cpus())
+
+
+def _fail(why: str, options: Mapping[str, Any]) -> int:
+    """Give the verdict about a driver that has not even described its library."""
+    from fencepost.checkers.core.gaps import GapKind
+    from fencepost.harness.client.table import Table
+    from fencepost.harness.terminal import junit, output
+    from fencepost.harness.text.printer import Printer
+
+    data: dict[str, Any] = {
+        "verdict": "unknown",
+        "violations": [],
+        "gaps": [{"kind": GapKind.COMMAND_FAILED.value, "message": why}],
+        "evidence": {"checked": {}, "left_out": {}, "gaps": [why]},
+        "checkers": [],
+        "excused": [],
+    }
+    if options["as_json"]:
+        output.print_json(data | Table([]).to_data())
+    else:
+        output.print_verdict(Printer(), data)
+    junit.write_junit(options["junit"], "client", lambda: [junit.case_of("describe", data, "nothing was run", 0)])
+    return EXIT_UNKNOWN
+
+
+def _report(campaign: "Campaign", page: "Printer | None") -> Mapping[str, Any]:
+    from fencepost.harness.client.table import Table
+
+    table = Table(outcome.extra for outcome in campaign.all_outcomes())
+    if page is not None:
+        table.print(page)
+    return table.to_data()

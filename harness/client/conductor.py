@@ -1,0 +1,193 @@
+"""Leads one run with a driver, in real or in virtual time. It has no clock, socket or pipe of its own.
+
+The faults of the seed come first. Then every role must go on twice: once without any fault, and once while a broker
+stays down. If the seed has left a broker down, that part is first. Otherwise the conductor kills one.
+"""
+
+from collections.abc import Sequence
+from dataclasses import asdict, replace
+
+from fencepost.checkers.kafka.application.progress import end_of, limit_us
+from fencepost.checkers.kafka.client_library.facts import ClientFacts
+from fencepost.checkers.kafka.client_library.progress import Period, Standing, is_outage, periods
+from fencepost.checkers.kafka.client_library.reports import Reports
+from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.shared import SharedState
+from fencepost.harness.application.course import Course, running_facts
+from fencepost.harness.client.protocol import Report, Translator
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.recording import Kind
+from fencepost.histories.durations import rough_duration
+from fencepost.histories.event import FAULT
+from fencepost.histories.vocabulary import DriverExit, DriverNonsense, Injected
+from fencepost.model.broker.partition import Partition
+from fencepost.model.kernel.randomness import Stream
+
+#: The drivers work for so long without a fault, in all. Generated faults wait for their steps in this time.
+#: The shorter time is enough once all faults have begun.
+WORK_US, _LEAST_WORK_US = 15_000_000, 5_000_000
+#: Generated faults end after this time, because those that wait for steps delay each other.
+_MOST_FAULTS_US = 60_000_000
+UNTIL_HEALED_US = 86_400_000_000
+#: What one instance may print in a run.
+MOST_LINES = 200_000
+
+
+class Conductor:
+    """Call its methods only while the cluster is held.
+
+    words: what the run waits for. shortfall: why it has ended without showing everything, if the history cannot say.
+    """
+
+    def __init__(
+        self, execution: WireExecution, course: Course, facts: ClientFacts, translator: Translator, seed: int
+    ) -> None:
+        self._execution, self._translator = execution, translator
+        self._healed_us: list[int] = []
+        self._serving: list[tuple[int, bool]] = []
+        # What the partitions allow now, before any fault.
+        can_fail_over = all(len(one.replicas) > one.effective_min_isr() for one in self._leaders().values())
+        self._facts = replace(facts, serving=self._serving, can_fail_over=can_fail_over)
+        header = {**execution.header, "application": running_facts(execution, course, self._healed_us)}
+        header["client"] = asdict(self._facts)
+        self._reports = Reports(header, SharedState(header, Policy(header)))
+        self._victim = Stream(seed, "the broker that stays down").choice(list(execution.cluster.brokers))
+        self._begun: set[int | None] = set()
+        self._lines = [0] * len(facts.roles)
+        self._events, self._began_us = 0, execution.cluster.now_us
+        self._has_failed_over = self._has_killed = False
+        self.words, self.shortfall = "waiting for the driver to start", ""
+
+    # --- the driver ---------------------------------------------------------------------------------------------------
+
+    def hear(self, instance: int, lines: Sequence[bytes]) -> None:
+        """Record whole lines of an instance's standard output. After a wrong one, the others are dropped."""
+        reports: list[Report] = []
+        for line in lines:
+            if self._lines[instance] > MOST_LINES:
+                break
+            self._lines[instance] += 1
+            report = self._translator.report(line)
+            if self._lines[instance] > MOST_LINES:
+                report = Report(DriverNonsense.F, {"message": f"it printed more than {MOST_LINES:,} lines"})
+            if report is not None:
+                reports.append(report)
+                self._lines[instance] += MOST_LINES * (report.f == DriverNonsense.F)
+        if reports:
+            self._execution.take(Kind.REPORTS, instance, reports)
+
+    def note_exit(self, instance: int, code: int) -> None:
+        """Record the end of a process that no fault has stopped."""
+        self._execution.take(Kind.REPORTS, instance, [Report(DriverExit.F, {"code": code})])
+
+    # --- the course of the run ----------------------------------------------------------------------------------------
+
+    def look(self) -> bool:
+        """Take the next step if it is due. Return whether the run is over."""
+        execution, reports, now_us = self._execution, self._reports, self._execution.cluster.now_us
+        for event in execution.recorder.events[self._events :]:
+            if event.f in reports.CONSUMES or event.type == FAULT:
+                reports.take(event)
+            if isinstance(event, Injected):
+                self._begun.add(event.fault)
+        self._events = len(execution.recorder.events)
+        if not self._serving or self._serving[-1][1] != self._has_replicas(spare=0):
+            self._serving.append((now_us, self._has_replicas(spare=0)))
+        execution.header["client"] = asdict(replace(self._facts, checked_us=now_us))
+        if any(one.nonsense or one.crash for one in reports.instances):
+            return True
+        if not all(one.alive_us for one in reports.instances):
+            return now_us - max(self._began_us, self._faults_end_us()) > limit_us(reports.wire) and self._give_up(
+                "an instance of the driver had not printed startup_complete"
+            )
+        found = periods(reports, self._serving, now_us)
+        if not found or found[-1].end_us < now_us:
+            return self._wait_for_cluster(now_us)
+        return self._look_at(found[-1], self._has_worked(found))
+
+    def _has_worked(self, found: Sequence[Period]) -> bool:
+        """Return whether the drivers have worked long enough for the faults that are still to come."""
+        started_us = max(one.alive_us[0] for one in self._reports.instances)
+        worked_us = sum(max(0, one.end_us - max(one.start_us, started_us)) for one in found)
+        faults = range(len(self._execution.spec.faults or ()))
+        is_waiting = not self._facts.has_faults or not (self._healed_us or self._begun.issuperset(faults))
+        return worked_us >= (WORK_US if is_waiting else _LEAST_WORK_US) and found[-1].end_us >= self._faults_end_us()
+
+    def _look_at(self, period: Period, has_worked: bool) -> bool:
+        reports = self._reports
+        standings = [Standing(reports, role, period) for role in Role if reports.of_role(role)]
+        behind = [one for one in standings if not one.is_done]
+        when = "after the faults" if period.outage is None else f"while broker {period.outage.node} is down"
+        self.words = f"waiting for the {behind[0].role} to go on {when}" if behind else "the driver works"
+        is_late = period.end_us - period.start_us >= limit_us(reports.wire)
+        if any(one.stall is not None or (is_late and not one.waits) for one in behind):
+            return True
+        if behind or not has_worked:
+            return False
+        if period.outage is not None:
+            self._has_failed_over = True
+            return self._has_killed or self._heal()
+        if self._has_failed_over or not (self._facts.can_fail_over and self._facts.has_faults):
+            return True
+        if not self._has_replicas(spare=1):
+            return is_late and self._give_up("the cluster's replicas had not caught up, so no broker was killed")
+        self._heal()
+        self._has_killed = True
+        kill = {"kind": "kill", "at": "1ms", "target": f"node {self._victim}", "duration_us": UNTIL_HEALED_US}
+        self._execution.inject([kill])
+        return False
+
+    def _wait_for_cluster(self, now_us: int) -> bool:
+        """After other faults, the cluster may be unable to do without the broker that the seed has left down."""
+        since_us, wire = max(self._faults_end_us(), self._serving[-1][0], *self._healed_us), self._reports.wire
+        self.words = "waiting for the faults to end" if since_us > now_us else "waiting for the cluster to recover"
+        is_generated = not self._execution.header.get("requested_faults")
+        is_long = is_generated and since_us > now_us > self._began_us + _MOST_FAULTS_US
+        if not self._healed_us and (is_long or now_us - since_us > WORK_US):
+            return self._heal()
+        return now_us - since_us > limit_us(wire) and self._give_up("the cluster had not recovered")
+
+    def _faults_end_us(self) -> int:
+        """Return when the last fault ends, or when one begins that has a time or is to last."""
+        wire = self._reports.wire
+        ends_us = [
+            one.event.time_us if is_outage(one, self._reports) else end_of(one, wire) for one in wire.faults.values()
+        ]
+        waiting = () if self._healed_us and not self._has_killed else (self._execution.spec.faults or ())
+        timed = waiting[-1:] if self._has_killed else waiting
+        return max([0, *ends_us, *(fault.get("at_us") or 0 for fault in timed)])
+
+    def _heal(self) -> bool:
+        """End all faults, and cancel those that have not begun. The run is not over."""
+        self._execution.take(Kind.END_FAULTS)
+        self._healed_us.append(self._execution.cluster.now_us)
+        return False
+
+    def _give_up(self, why: str) -> bool:
+        self.shortfall = f"after {rough_duration(limit_us(self._reports.wire))}, {why}"
+        return True
+
+    # --- the cluster --------------------------------------------------------------------------------------------------
+
+    def _leaders(self) -> dict[str, Partition]:
+        """Return the replica with the newest leader epoch among the leaders of each partition, internal ones too."""
+        leaders: dict[str, Partition] = {}
+        for broker in self._execution.cluster.running_brokers().values():
+            for name, replica in broker.replica_manager.partitions.items():
+                if replica.role == "leader" and (
+                    name not in leaders or replica.leader_epoch > leaders[name].leader_epoch
+                ):
+                    leaders[name] = replica
+        return leaders
+
+    def _has_replicas(self, spare: int) -> bool:
+        """Return whether every partition has a leader, and an ISR of running brokers with so many to spare."""
+        brokers, leaders = self._execution.cluster.running_brokers(), self._leaders()
+        names = {name for broker in brokers.values() for name in broker.replica_manager.partitions}
+        return (
+            bool(names)
+            and names == leaders.keys()
+            and all(brokers.keys() >= set(one.isr) for one in leaders.values())
+            and all(len(one.isr) >= one.effective_min_isr() + spare for one in leaders.values())
+        )

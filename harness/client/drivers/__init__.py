@@ -1,0 +1,5 @@
+"""The drivers for Python's client libraries.
+
+They run in the user's Python, which may be older and may have only the library. So they import nothing else of
+Fencepost, and keep to the syntax of Python 3.9.
+"""

@@ -1,0 +1,175 @@
+"""The driver for aiokafka. It is plain asyncio without threads, so that it also runs in virtual time."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import ssl
+from functools import partial
+from typing import Any
+
+import aiokafka
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+from aiokafka.errors import KafkaError
+
+from .job import (
+    ATTEMPTS,
+    POLL_MS,
+    RETRY_S,
+    Job,
+    calling,
+    committing,
+    give_up,
+    say,
+    say_ended,
+    say_partitions,
+    say_record,
+)
+
+
+class _Listener(aiokafka.ConsumerRebalanceListener):  # type: ignore[misc]
+    assignments = 0
+
+    def on_partitions_assigned(self, assigned: Any) -> None:
+        self.assignments += 1
+        say_partitions("partitions_assigned", assigned)
+
+    def on_partitions_revoked(self, revoked: Any) -> None:
+        say_partitions("partitions_revoked", revoked)
+
+
+def main() -> None:
+    """Do the job of the environment."""
+    job = Job()
+    job.require_known([*_parameters(AIOKafkaProducer), *_parameters(AIOKafkaConsumer)])
+    say("startup_complete", library="aiokafka", version=aiokafka.__version__, unsupported=["group_metadata"])
+    if job.role != "describe":
+        asyncio.run(_work(job))
+
+
+async def _work(job: Job) -> None:
+    role = asyncio.ensure_future({"producer": _produce, "consumer": _consume, "pipeline": _pipeline}[job.role](job))
+    while not role.done():
+        say("alive")
+        await asyncio.wait([role], timeout=1)
+    role.result()
+
+
+def _parameters(kind: Any) -> list[str]:
+    return [*inspect.signature(kind).parameters, "ssl_cafile"]
+
+
+async def _started(job: Job, kind: Any, settings: dict[str, Any], listener: _Listener | None = None) -> Any:
+    arguments = job.arguments(settings, _parameters(kind))
+    authority = arguments.pop("ssl_cafile", None)
+    if arguments.get("security_protocol", "").endswith("SSL"):
+        arguments["ssl_context"] = ssl.create_default_context(cafile=authority)
+    while True:
+        client = kind(**arguments)
+        if listener is not None:
+            client.subscribe(job.inputs, listener=listener)
+        with contextlib.suppress(KafkaError), calling("start"):
+            await client.start()
+            return client
+        await _stop(client)
+        await asyncio.sleep(RETRY_S)
+
+
+async def _stop(client: Any) -> None:
+    # `stop` may pass on the cancellation of one of the client's own tasks.
+    with contextlib.suppress(KafkaError), calling("stop"), contextlib.suppress(asyncio.CancelledError):
+        await client.stop()
+
+
+async def _produce(job: Job) -> None:
+    producer = await _started(job, AIOKafkaProducer, job.producer)
+    for step in job.steps:
+        for key, value, partition in job.new_records(step):
+            try:
+                future = await producer.send(job.output, value, key.encode(), partition)
+            except KafkaError as error:
+                say("producer_send_error", key=key, message=repr(error))
+            else:
+                future.add_done_callback(partial(_answered, key))
+        if step["wait"]:
+            with contextlib.suppress(KafkaError), calling("flush"):
+                await producer.flush()
+        await asyncio.sleep(step["pause_ms"] / 1000)
+
+
+def _answered(key: str, future: asyncio.Future[Any]) -> None:
+    if future.cancelled() or future.exception():
+        say("producer_send_error", key=key, message="cancelled" if future.cancelled() else repr(future.exception()))
+    else:
+        say("producer_send_success", key=key, offset=future.result().offset)
+
+
+async def _poll(consumer: Any) -> tuple[list[Any], dict[Any, int]]:
+    """Return the records, and the offsets to commit after them."""
+    try:
+        with calling("getmany"):
+            polled = await consumer.getmany(timeout_ms=POLL_MS)
+    except KafkaError:
+        await asyncio.sleep(RETRY_S)
+        return [], {}
+    offsets = {where: some[-1].offset + 1 for where, some in polled.items() if some}
+    return [record for some in polled.values() for record in some], offsets
+
+
+async def _consume(job: Job) -> None:
+    while True:
+        consumer = await _started(job, AIOKafkaConsumer, job.consumer, _Listener())
+        for step in job.steps_until_close():
+            records, offsets = await _poll(consumer)
+            for one in records:
+                say_record(one.topic, one.partition, one.offset, one.key, one.value)
+            if records and step["commit"] and not job.has_auto_commit:
+                with committing((where.topic, where.partition, offset) for where, offset in offsets.items()):
+                    await consumer.commit(offsets)
+            await asyncio.sleep(step["pause_ms"] / 1000)
+        await _stop(consumer)
+
+
+async def _pipeline(job: Job) -> None:
+    """Without group metadata, only a new producer makes the committed offsets stable after a rebalance."""
+    producer, listener = await _started(job, AIOKafkaProducer, job.producer), _Listener()
+    consumer = await _started(job, AIOKafkaConsumer, job.consumer, listener)
+    try:
+        while True:
+            records, offsets = await _poll(consumer)
+            if listener.assignments > 1:
+                raise KafkaError("the consumer has joined again")
+            if records:
+                await _copy(job, producer, records, offsets)
+    # aiokafka asserts that a producer with a fatal error begins or aborts nothing.
+    except (AssertionError, KafkaError) as error:
+        give_up(error)
+
+
+async def _copy(job: Job, producer: Any, records: list[Any], offsets: dict[Any, int]) -> None:
+    """Repeat the records in new transactions until one is committed."""
+    failures, is_committed = 0, False
+    while not is_committed:
+        step, name = next(job.steps), job.new_transaction(one.key for one in records)
+        with calling("begin_transaction"):
+            await producer.begin_transaction()
+        try:
+            with calling("send"):
+                futures = [await producer.send(job.output, name.encode(), one.key, one.partition) for one in records]
+                if step["wait"]:
+                    await asyncio.gather(*futures)
+            with calling("send_offsets_to_transaction"):
+                await producer.send_offsets_to_transaction(offsets, job.consumer["group.id"])
+            if step["commit"]:
+                with calling("commit_transaction"):
+                    await producer.commit_transaction()
+                is_committed = True
+        except KafkaError:
+            if (failures := failures + 1) == ATTEMPTS:
+                raise
+        if not is_committed:
+            with calling("abort_transaction"):
+                await producer.abort_transaction()
+        say_ended(name, is_committed)
+        await asyncio.sleep(step["pause_ms"] / 1000)

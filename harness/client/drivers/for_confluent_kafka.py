@@ -1,0 +1,193 @@
+"""The driver for confluent-kafka, and so for librdkafka."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import confluent_kafka
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+from .job import (
+    ATTEMPTS,
+    POLL_MS,
+    Job,
+    calling,
+    committing,
+    give_up,
+    say,
+    say_ended,
+    say_partitions,
+    say_record,
+    stay_alive,
+)
+
+#: A fatal error of a producer is raised from inside `poll`, which some versions of Python report as a SystemError.
+_ERRORS = (KafkaException, SystemError)
+_CALL_TIMEOUT_S = 10
+_MOST_RECORDS = 500
+_LEFT_TO_THE_BROKER = ("session.timeout.ms", "heartbeat.interval.ms", "partition.assignment.strategy")
+
+
+def main() -> None:
+    """Do the job of the environment."""
+    job = Job()
+    try:
+        Producer({**job.properties, "log_level": 0})
+    except KafkaException as error:
+        sys.exit(error.args[0].str())
+    version = f"{confluent_kafka.__version__} (librdkafka {confluent_kafka.libversion()[0]})"
+    say("startup_complete", library="confluent-kafka", version=version)
+    if job.role != "describe":
+        stay_alive()
+        {"producer": _produce, "consumer": _consume, "pipeline": _pipeline}[job.role](job)
+
+
+def _config(job: Job, settings: dict[str, Any]) -> dict[str, Any]:
+    return {
+        "bootstrap.servers": job.servers,
+        "socket.timeout.ms": settings["request.timeout.ms"],
+        "socket.connection.setup.timeout.ms": settings["request.timeout.ms"],
+        **settings,
+        **job.properties,
+    }
+
+
+def _produce(job: Job) -> None:
+    producer = Producer(_config(job, job.producer))
+    for step in job.steps:
+        for key, value, partition in job.new_records(step):
+            try:
+                producer.produce(job.output, value, key.encode(), partition, on_delivery=partial(_answered, key))
+            except (*_ERRORS, BufferError) as error:
+                _answered(key, error, None)
+        if step["wait"]:
+            with contextlib.suppress(*_ERRORS), calling("flush"):
+                producer.flush()
+        time.sleep(step["pause_ms"] / 1000)
+        try:
+            producer.poll(0)
+        except _ERRORS as error:
+            say("error", message=repr(error.__cause__ or error))
+
+
+def _answered(key: str, error: object, record: Any) -> None:
+    if error is None:
+        say("producer_send_success", key=key, offset=record.offset())
+    else:
+        say("producer_send_error", key=key, message=str(error))
+
+
+class _Member:
+    """A consumer. records: those of the current `poll`, without the partitions that were revoked during it."""
+
+    def __init__(self, job: Job, on_record: Callable[[Any, Any], None] = lambda *_: None) -> None:
+        strategy = {"partition.assignment.strategy": "cooperative-sticky"} if job.is_cooperative else {}
+        config = _config(job, {**job.consumer, **strategy, "enable.auto.offset.store": False})
+        for name in (
+            "request.timeout.ms",
+            *(_LEFT_TO_THE_BROKER if config.get("group.protocol") == "consumer" else ()),
+        ):
+            config.pop(name, None)
+        self.records: list[Any] = []
+        self._on_record = on_record
+        self.consumer = Consumer(config)
+        self.consumer.subscribe(
+            job.inputs,
+            on_assign=lambda _, partitions: say_partitions("partitions_assigned", partitions),
+            on_revoke=self._on_revoke,
+        )
+
+    def _on_revoke(self, _: Any, partitions: list[Any]) -> None:
+        say_partitions("partitions_revoked", partitions)
+        revoked = {(one.topic, one.partition) for one in partitions}
+        self.records = [one for one in self.records if (one.topic(), one.partition()) not in revoked]
+
+    def poll(self) -> list[Any]:
+        """Read the records that are ready, and return the offsets to commit after them."""
+        self.records = []
+        with contextlib.suppress(*_ERRORS), calling("poll"):
+            while len(self.records) < _MOST_RECORDS:
+                record = self.consumer.poll(0 if self.records else POLL_MS / 1000)
+                if record is None:
+                    break
+                if record.error():
+                    raise KafkaException(record.error())
+                self.records.append(record)
+                self._on_record(self.consumer, record)
+        ends = {(one.topic(), one.partition()): one.offset() + 1 for one in self.records}
+        return [TopicPartition(*where, end) for where, end in ends.items()]
+
+
+def _report(consumer: Any, record: Any) -> None:
+    say_record(record.topic(), record.partition(), record.offset(), record.key(), record.value())
+    consumer.store_offsets(record)
+
+
+def _consume(job: Job) -> None:
+    while True:
+        member = _Member(job, _report)
+        for step in job.steps_until_close():
+            offsets = member.poll()
+            if offsets and step["commit"] and not job.has_auto_commit:
+                with committing((one.topic, one.partition, one.offset) for one in offsets):
+                    for one in member.consumer.commit(offsets=offsets, asynchronous=False):
+                        if one.error:
+                            raise KafkaException(one.error)
+            time.sleep(step["pause_ms"] / 1000)
+        with contextlib.suppress(*_ERRORS), calling("close"):
+            member.consumer.close()
+
+
+def _patiently(producer: Any, method: str, *arguments: Any) -> None:
+    """Repeat a transactional call while its error is retriable, as librdkafka's manual says."""
+    while True:
+        try:
+            with calling(method):
+                getattr(producer, method)(*arguments, _CALL_TIMEOUT_S)
+                return
+        except KafkaException as error:
+            if not error.args[0].retriable():
+                raise
+
+
+def _pipeline(job: Job) -> None:
+    producer = Producer(_config(job, job.producer))
+    try:
+        _patiently(producer, "init_transactions")
+        member = _Member(job)
+        while True:
+            if offsets := member.poll():
+                _copy(job, producer, member.records, offsets, member.consumer.consumer_group_metadata())
+    except _ERRORS as error:
+        give_up(error)
+
+
+def _copy(job: Job, producer: Any, records: list[Any], offsets: list[Any], metadata: Any) -> None:
+    """Repeat the records in new transactions until one is committed."""
+    failures, is_committed = 0, False
+    while not is_committed:
+        step, name = next(job.steps), job.new_transaction(one.key() for one in records)
+        producer.begin_transaction()
+        try:
+            with calling("produce"):
+                for one in records:
+                    producer.produce(job.output, name.encode(), one.key(), one.partition())
+            if step["wait"]:
+                with calling("flush"):
+                    producer.flush()
+            _patiently(producer, "send_offsets_to_transaction", offsets, metadata)
+            if step["commit"]:
+                _patiently(producer, "commit_transaction")
+                is_committed = True
+        except KafkaException as error:
+            if (failures := failures + 1) == ATTEMPTS or not error.args[0].txn_requires_abort():
+                raise
+        if not is_committed:
+            _patiently(producer, "abort_transaction")
+        say_ended(name, is_committed)
+        time.sleep(step["pause_ms"] / 1000)

@@ -1,0 +1,170 @@
+"""The driver for kafka-python. Before 2.2 it has no idempotence and no transactions."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from functools import partial
+from typing import Any
+
+import kafka
+from kafka import KafkaConsumer, KafkaProducer
+from kafka.errors import KafkaError
+from kafka.structs import OffsetAndMetadata
+
+from .job import (
+    ATTEMPTS,
+    POLL_MS,
+    RETRY_S,
+    Job,
+    calling,
+    committing,
+    give_up,
+    say,
+    say_ended,
+    say_partitions,
+    say_record,
+    stay_alive,
+)
+
+_HAS_GROUP_METADATA = hasattr(KafkaConsumer, "group_metadata")
+
+
+class _Listener(kafka.ConsumerRebalanceListener):  # type: ignore[misc]
+    assignments = 0
+
+    def on_partitions_assigned(self, assigned: Any) -> None:
+        self.assignments += 1
+        say_partitions("partitions_assigned", assigned)
+
+    def on_partitions_revoked(self, revoked: Any) -> None:
+        say_partitions("partitions_revoked", revoked)
+
+
+def main() -> None:
+    """Do the job of the environment."""
+    job = Job()
+    job.require_known([*KafkaProducer.DEFAULT_CONFIG, *KafkaConsumer.DEFAULT_CONFIG])
+    offers = {
+        "idempotence": "enable_idempotence" in KafkaProducer.DEFAULT_CONFIG,
+        "transactions": "transactional_id" in KafkaProducer.DEFAULT_CONFIG,
+        "group_metadata": _HAS_GROUP_METADATA,
+    }
+    unsupported = [name for name, is_offered in offers.items() if not is_offered]
+    say("startup_complete", library="kafka-python", version=kafka.__version__, unsupported=unsupported)
+    if job.role != "describe":
+        stay_alive()
+        {"producer": _produce, "consumer": _consume, "pipeline": _pipeline}[job.role](job)
+
+
+def _new(job: Job, kind: Any, settings: dict[str, Any]) -> Any:
+    while True:
+        with contextlib.suppress(KafkaError), calling(kind.__name__):
+            return kind(**job.arguments(settings, kind.DEFAULT_CONFIG))
+        time.sleep(RETRY_S)
+
+
+def _new_consumer(job: Job, listener: _Listener) -> Any:
+    consumer = _new(job, KafkaConsumer, job.consumer)
+    consumer.subscribe(job.inputs, listener=listener)
+    return consumer
+
+
+def _produce(job: Job) -> None:
+    producer = _new(job, KafkaProducer, job.producer)
+    for step in job.steps:
+        for key, value, partition in job.new_records(step):
+            try:
+                future = producer.send(job.output, value, key.encode(), partition=partition)
+            except KafkaError as error:
+                _failed(key, error)
+            else:
+                future.add_callback(partial(_succeeded, key)).add_errback(partial(_failed, key))
+        if step["wait"]:
+            with contextlib.suppress(KafkaError), calling("flush"):
+                producer.flush()
+        time.sleep(step["pause_ms"] / 1000)
+
+
+def _succeeded(key: str, record: Any) -> None:
+    say("producer_send_success", key=key, offset=record.offset)
+
+
+def _failed(key: str, error: Exception) -> None:
+    say("producer_send_error", key=key, message=repr(error))
+
+
+def _poll(consumer: Any) -> tuple[list[Any], dict[Any, Any]]:
+    """Return the records, and the offsets to commit after them."""
+    polled = {}
+    with contextlib.suppress(KafkaError), calling("poll"):
+        polled = consumer.poll(POLL_MS)
+    no_metadata = ("", -1)[: len(OffsetAndMetadata._fields) - 1]
+    offsets = {where: OffsetAndMetadata(some[-1].offset + 1, *no_metadata) for where, some in polled.items() if some}
+    return [record for some in polled.values() for record in some], offsets
+
+
+def _consume(job: Job) -> None:
+    while True:
+        consumer = _new_consumer(job, _Listener())
+        for step in job.steps_until_close():
+            records, offsets = _poll(consumer)
+            for one in records:
+                say_record(one.topic, one.partition, one.offset, one.key, one.value)
+            if records and step["commit"] and not job.has_auto_commit:
+                with committing((where.topic, where.partition, one.offset) for where, one in offsets.items()):
+                    consumer.commit(offsets)
+            time.sleep(step["pause_ms"] / 1000)
+        with contextlib.suppress(KafkaError), calling("close"):
+            consumer.close()
+
+
+def _pipeline(job: Job) -> None:
+    producer, listener = _new(job, KafkaProducer, job.producer), _Listener()
+    try:
+        with calling("init_transactions"):
+            producer.init_transactions()
+        consumer = _new_consumer(job, listener)
+        while True:
+            records, offsets = _poll(consumer)
+            if records:
+                _copy(job, producer, records, offsets, _member(job, consumer, listener))
+    except KafkaError as error:
+        give_up(error)
+
+
+def _member(job: Job, consumer: Any, listener: _Listener) -> Any:
+    """Without group metadata, only a new producer makes the committed offsets stable after a rebalance."""
+    member = consumer.group_metadata() if _HAS_GROUP_METADATA else job.consumer["group.id"]
+    if member.generation_id < 0 if _HAS_GROUP_METADATA else listener.assignments > 1:
+        raise KafkaError("the consumer has lost its partitions")
+    return member
+
+
+def _copy(job: Job, producer: Any, records: list[Any], offsets: dict[Any, Any], member: Any) -> None:
+    """Repeat the records in new transactions until one is committed."""
+    failures, is_committed = 0, False
+    while not is_committed:
+        step, name = next(job.steps), job.new_transaction(one.key for one in records)
+        producer.begin_transaction()
+        try:
+            with calling("send"):
+                for one in records:
+                    producer.send(job.output, name.encode(), one.key, partition=one.partition)
+            if step["wait"]:
+                with calling("flush"):
+                    producer.flush()
+            with calling("send_offsets_to_transaction"):
+                producer.send_offsets_to_transaction(offsets, member)
+            if step["commit"]:
+                with calling("commit_transaction"):
+                    producer.commit_transaction()
+                is_committed = True
+        except KafkaError:
+            if (failures := failures + 1) == ATTEMPTS:
+                raise
+        if not is_committed:
+            with calling("abort_transaction"):
+                producer.abort_transaction()
+        say_ended(name, is_committed)
+        time.sleep(step["pause_ms"] / 1000)

@@ -1,0 +1,157 @@
+"""What the drivers share: their job, and the lines that they print. See docs/reference/driver-protocol.md."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+import os
+import sys
+import threading
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, NoReturn
+
+#: A pipeline gives up after so many errors with the same records.
+ATTEMPTS = 3
+POLL_MS, RETRY_S = 500, 0.5
+#: The properties whose arguments in kafka-python and aiokafka are not their names with underscores.
+_ARGUMENTS = {
+    "ssl.ca.location": "ssl_cafile",
+    "sasl.username": "sasl_plain_username",
+    "sasl.password": "sasl_plain_password",
+}
+_TEXTS = ("_id", "_rack", "_username", "_password", "file")
+
+#: Callbacks may run in a thread of the library.
+_printing = threading.Lock()
+
+
+def say(name: str, **fields: object) -> None:
+    """Print one line, without a buffer that a kill would lose."""
+    line = json.dumps({"name": name, **fields}).encode() + b"\n"
+    with _printing:
+        while line:
+            line = line[os.write(1, line) :]
+
+
+def stay_alive() -> None:
+    """Print `alive` each second, from a thread that no call of the library can block."""
+
+    def beat() -> None:
+        while True:
+            time.sleep(1)
+            say("alive")
+
+    threading.Thread(target=beat, daemon=True).start()
+
+
+@contextlib.contextmanager
+def calling(method: str) -> Iterator[None]:
+    """Report a call that may block, and its end."""
+    say("call", method=method)
+    try:
+        yield
+    except Exception as error:
+        say("return", method=method, error=repr(error))
+        raise
+    say("return", method=method)
+
+
+def say_record(topic: str, partition: int, offset: int, key: bytes | None, value: bytes | None) -> None:
+    """Report a record that the consumer has returned."""
+    say("record_data", topic=topic, partition=partition, offset=offset, key=_text(key), value=_text(value))
+
+
+def say_partitions(name: str, partitions: Iterable[Any]) -> None:
+    """Report `partitions_assigned` or `partitions_revoked`."""
+    say(name, partitions=[{"topic": one.topic, "partition": one.partition} for one in partitions])
+
+
+@contextlib.contextmanager
+def committing(offsets: Iterable[tuple[str, int, int]]) -> Iterator[None]:
+    """Report a commit of these topics, partitions and offsets. The consumer goes on after an error."""
+    success = False
+    with contextlib.suppress(Exception), calling("commit"):
+        yield
+        success = True
+    places = [{"topic": topic, "partition": partition, "offset": offset} for topic, partition, offset in offsets]
+    say("offsets_committed", success=success, offsets=places)
+
+
+def say_ended(transaction: str, is_committed: bool) -> None:
+    """Report that the library has committed or aborted a transaction."""
+    say("transaction_committed" if is_committed else "transaction_aborted", transaction=transaction)
+
+
+def give_up(error: Exception) -> NoReturn:
+    """End a pipeline at once, because closing its clients may block. Fencepost starts it again."""
+    say("fatal_error", message=repr(error))
+    os._exit(75)
+
+
+class Job:
+    """The driver's job. steps: endless. producer, consumer: the settings, by Kafka's names."""
+
+    def __init__(self) -> None:
+        data = json.loads(os.environ["FENCEPOST_JOB"])
+        self.servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
+        self.role: str = data["role"]
+        self.inputs: list[str] = data["inputs"]
+        self.output: str = data["output"]
+        self.producer: dict[str, Any] = data["producer"]
+        self.consumer: dict[str, Any] = data["consumer"]
+        self.properties: dict[str, str] = data["properties"]
+        self.is_cooperative: bool = data["cooperative"]
+        self.has_auto_commit: bool = self.consumer["enable.auto.commit"]
+        self.steps: Iterator[dict[str, Any]] = itertools.cycle(data["steps"])
+        self._close_after_s = data["close_after_ms"] / 1000 or float("inf")
+        started_ms = int(time.time() * 1000) % 10_000_000
+        self._names = (f"{started_ms}-{number}" for number in itertools.count(1))
+
+    def steps_until_close(self) -> Iterator[dict[str, Any]]:
+        """Yield the steps of one consumer."""
+        end_s = time.monotonic() + self._close_after_s
+        return itertools.takewhile(lambda _: time.monotonic() < end_s, self.steps)
+
+    def new_records(self, step: Mapping[str, Any]) -> Iterator[tuple[str, bytes, int]]:
+        """Yield the key, the value and the partition of each record of a step, and report that it is sent."""
+        for record in step["records"]:
+            key = next(self._names)
+            value = key + "." * record["size"]
+            say("producer_send", key=key, value=value, partition=record["partition"])
+            yield key, value.encode(), record["partition"]
+
+    def new_transaction(self, keys: Iterable[bytes]) -> str:
+        """Report a transaction that is about to copy these keys, and return its name."""
+        name = next(self._names)
+        say("transaction_begun", transaction=name, keys=list(map(_text, keys)))
+        return name
+
+    def arguments(self, settings: Mapping[str, Any], known: Iterable[str]) -> dict[str, Any]:
+        """Return those of the settings and the user's properties that a constructor knows, as its arguments."""
+        found = {_argument(name): value for name, value in settings.items() if value != "none"}
+        found.update({_argument(name): _typed(_argument(name), text) for name, text in self.properties.items()})
+        found["bootstrap_servers"] = self.servers.split(",")
+        return {name: found[name] for name in known if name in found}
+
+    def require_known(self, arguments: Iterable[str]) -> None:
+        """Exit if one of the user's properties is not among the arguments of the constructors."""
+        known = set(arguments)
+        for name in self.properties:
+            if _argument(name) not in known:
+                sys.exit(f"{name}: the library has no argument {_argument(name)}")
+
+
+def _argument(name: str) -> str:
+    return _ARGUMENTS.get(name, name.replace(".", "_"))
+
+
+def _typed(argument: str, text: str) -> object:
+    with contextlib.suppress(ValueError):
+        return text if argument.endswith(_TEXTS) else json.loads(text)
+    return text
+
+
+def _text(data: bytes | None) -> str | None:
+    return None if data is None else data.decode(errors="replace")

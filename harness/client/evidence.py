@@ -1,0 +1,219 @@
+"""Chooses the few requests, responses, calls and faults that led to a violation.
+
+For a wrong record, these are the requests that had it, and the errors just before. For a stall, they are the requests
+from the last success on. Equal ones are shown once, with their number.
+"""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, TOPICS, ClientFacts
+from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, RECOVERS
+from fencepost.harness.analysis.causes import Step
+from fencepost.harness.analysis.past import Past
+from fencepost.harness.analysis.sentences import event_sentence
+from fencepost.harness.client.transcript import CLOSED, Exchange
+from fencepost.harness.runs.run import step_fields
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAULT, INVOKE, OK, Event
+from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import (
+    AppAssignment,
+    AppCommit,
+    AppEndTransaction,
+    AppFetch,
+    AppFetchOffsets,
+    AppInitProducer,
+    AppProduce,
+    AppRequest,
+    AppWait,
+    DriverLine,
+)
+
+_FIRST, _LAST, _FAULTS, _ERRORS = 4, 5, 3, 2
+#: An error or a fault that ended longer ago is not shown.
+_RECENT_US = 5_000_000
+#: The time of a response is shown if it took longer.
+_LATE_US = 100_000
+_CUT_SHORT_US = 1_000_000
+#: Without an error, these say nothing about a stall.
+_ROUTINE = ("ApiVersions", "Heartbeat", "ConsumerGroupHeartbeat", "GetTelemetrySubscriptions", "Fetch")
+_OF_TRANSACTIONS = ("InitProducerId", "AddPartitionsToTxn", "TxnOffsetCommit", "EndTxn")
+_STALLS = {rule.name for rule in (*RECOVERS.values(), *FAILS_OVER.values())}
+_ROLES = {rule.name: guarantee.role for rule, guarantee in GUARANTEES.items()}
+
+
+class Summary(NamedTuple):
+    """A request and its response. sent_us: when it and the equal ones after it were sent."""
+
+    instance: int
+    broker: int
+    api: str
+    version: int
+    request: str
+    response: str
+    sent_us: list[int]
+    answered_us: int | None
+    events: list[int]
+
+    @property
+    def words(self) -> str:
+        sent_us, answered_us = self.sent_us, self.answered_us
+        late = f" at {seconds(answered_us)}" if answered_us and answered_us - sent_us[0] > _LATE_US else ""
+        again = f" ({count(len(sent_us), 'time')} until {seconds(sent_us[-1])})" if len(sent_us) > 1 else ""
+        request = f"{self.api} v{self.version} to broker {self.broker}{self.request and f' ({self.request})'}"
+        return f"instance {self.instance}: {request} -> {self.response}{late}{again}"
+
+
+class Evidence:
+    """The evidence in one run."""
+
+    def __init__(self, header: dict[str, Any], events: Sequence[Event], exchanges: Sequence[Exchange]) -> None:
+        self._facts, self._events, self._exchanges = ClientFacts.of(header), events, exchanges
+        self._past = Past(header, events)
+
+    def fields(self, violation: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the violation's `steps` and `because`, and `requests`, which has the parts of each request."""
+        involved = [self._events[index] for index in violation["events"]]
+        decisive, key = involved[-1], violation["key"]
+        partition = key if str(key).rpartition("-")[0] in TOPICS else None
+        instances = self._facts.instances(_ROLES[violation["rule"]])
+        if isinstance(decisive, DriverLine):
+            instances = [decisive.instance]
+        own = [
+            one
+            for one in self._exchanges
+            if one.session.instance in instances and not self._is_cut_short(one) and _concerns(one, partition)
+        ]
+        if violation["rule"] in _STALLS:
+            groups = _since_last_success(own, decisive, partition)
+        else:
+            groups = [[one] for one in self._with_record(own, involved, key)]
+        groups = groups if len(groups) <= _FIRST + _LAST else [*groups[:_FIRST], *groups[-_LAST:]]
+        summaries = [_summary(group, partition) for group in groups]
+        steps = [self._step(one.sent_us[0], one.words, one.events, one.broker) for one in summaries]
+        first_us = min([decisive.time_us, *(step.time_us for step in steps)])
+        others = [one for one in involved if isinstance(one, DriverLine)]
+        for event in (*others, *self._faults(first_us, decisive.time_us, involved)):
+            steps.append(self._step(event.time_us, event_sentence(event, self._past), [event.index], event.node))
+        steps.sort(key=lambda step: step.time_us)
+        return step_fields(steps) | {"requests": [one._asdict() for one in summaries]}
+
+    def _is_cut_short(self, exchange: Exchange) -> bool:
+        """Whether the end of the run has come between a request and its response."""
+        end_us = self._facts.checked_us
+        return exchange.sent_us > end_us - _CUT_SHORT_US and (exchange.ended_us or end_us) >= end_us
+
+    def _step(self, time_us: int, words: str, events: list[int], node: int | None) -> Step:
+        position = bisect_right(self._events, time_us, key=lambda event: event.time_us) - 1
+        kind = "fault" if events and self._events[events[0]].type == FAULT else "event"
+        return Step(
+            time_us, node, kind, words if kind == "fault" else f"{seconds(time_us)} {words}", [], events, position, None
+        )
+
+    def _with_record(self, own: list[Exchange], involved: list[Event], key: str) -> list[Exchange]:
+        indexes, decisive = {one.index for one in involved}, involved[-1]
+        chosen = [one for one in self._exchanges if any(event.index in indexes for event in one.events)]
+        lines_us = [one.time_us for one in involved if isinstance(one, DriverLine)]
+        times_us = lines_us or [one.sent_us for one in chosen if one in own] or [decisive.time_us]
+        before = [one for one in own if min(times_us) - _RECENT_US <= one.sent_us <= max(times_us)]
+        chosen += [one for one in before if one.errors and one not in chosen][-_ERRORS:]
+        if key == OUTPUT:
+            chosen += [one for one in before if one.api in _OF_TRANSACTIONS and one.sent_us >= min(times_us)]
+        return sorted(dict.fromkeys(chosen), key=lambda one: one.sent_us)
+
+    def _faults(self, first_us: int, last_us: int, involved: list[Event]) -> list[Event]:
+        """Return those that were active or had just ended, the nearest to the first step."""
+        recent = [
+            fault
+            for fault in self._past.faults
+            if fault.time_us <= last_us + _RECENT_US and self._past.fault_span_us(fault)[1] >= first_us - _RECENT_US
+        ]
+        nearest = sorted(recent, key=lambda fault: abs(fault.time_us - first_us))[:_FAULTS]
+        return [fault for fault in self._past.faults if fault in nearest or fault in involved]
+
+
+def _about(event: AppRequest, partition: str | None) -> bool:
+    if partition is None:
+        return True
+    if isinstance(event, AppCommit | AppFetchOffsets):
+        return partition in event.offsets
+    # The writes of a pipeline concern every partition that it reads.
+    is_write = isinstance(event, AppProduce) and not partition.startswith(INPUT)
+    return event.key == partition or not (is_write or isinstance(event, AppFetch | AppWait))
+
+
+def _concerns(exchange: Exchange, partition: str | None) -> bool:
+    return not exchange.events or any(_about(one, partition) for one in exchange.events)
+
+
+def _since_last_success(own: list[Exchange], decisive: Event, partition: str | None) -> list[list[Exchange]]:
+    successes = [
+        one
+        for one in own
+        if one.ended_us is not None and not one.errors and one.sent_us <= decisive.time_us
+        if any(isinstance(event, AppProduce | AppFetch | AppCommit) for event in one.events)
+    ]
+    groups: dict[object, list[Exchange]] = {one: [one] for one in successes[-1:]}
+    for one in own[own.index(successes[-1]) + 1 :] if successes else own:
+        if one.errors or one.ended_us is None or one.api not in _ROUTINE:
+            commits = [event.commit for event in one.events[:1] if isinstance(event, AppEndTransaction)]
+            outcome = (one.api, one.coordinator, *commits, *one.errors, one.ended_us is None)
+            is_any_broker = one.api in ("Metadata", "FindCoordinator")
+            groups.setdefault((None if is_any_broker else one.session.broker_id, *outcome), []).append(one)
+    return list(groups.values())
+
+
+def _summary(group: list[Exchange], partition: str | None) -> Summary:
+    first = group[0]
+    events = [one for one in first.events if _about(one, partition)]
+    request = "; ".join(filter(None, (_request(one) for one in events if one.type == INVOKE)))
+    results = [result for one in events if one.type == OK for result in _results(one, partition)]
+    results += [] if first.coordinator is None else [f"broker {first.coordinator}"]
+    # The other partitions of a Produce request have errors of their own.
+    is_own = first.errors != [CLOSED] and any(isinstance(one, AppProduce) for one in events)
+    errors = list(dict.fromkeys(one.error for one in events if one.error)) if is_own else first.errors
+    return Summary(
+        first.session.instance,
+        first.session.broker_id,
+        first.api,
+        first.version,
+        request,
+        "no response" if first.ended_us is None else "; ".join([*errors, *results]) or "ok",
+        [one.sent_us for one in group],
+        first.ended_us,
+        [one.index for one in events],
+    )
+
+
+def _request(event: AppRequest) -> str:
+    match event:
+        case AppProduce():
+            numbers = ", producer {}, epoch {}, sequence {}".format(*event.producer) if event.producer else ""
+            return f"{event.key}: {count(event.count_, 'record')}{numbers}"
+        case AppFetch() | AppWait():
+            return f"{event.key} from offset {event.offset}"
+        case AppCommit():
+            return f"generation {event.generation}, {_offsets(event.offsets, None)}"
+        case AppEndTransaction():
+            return f"{'commit' if event.commit else 'abort'}, producer {event.producer[0]}, epoch {event.producer[1]}"
+    return ""
+
+
+def _results(event: AppRequest, partition: str | None) -> Iterator[str]:
+    match event:
+        case AppProduce():
+            yield f"base offset {event.base_offset}"
+        case AppFetch():
+            yield f"offsets {event.batches[0][1]} to {event.batches[-1][2] - 1}"
+        case AppFetchOffsets():
+            yield _offsets(event.offsets, partition)
+        case AppAssignment():
+            yield f"generation {event.generation}, {count(len(event.partitions), 'partition')}"
+        case AppInitProducer():
+            yield "producer {}, epoch {}".format(*event.producer)
+
+
+def _offsets(offsets: Mapping[str, int], partition: str | None) -> str:
+    return ", ".join(f"{key} at {offset}" for key, offset in offsets.items() if partition in (None, key))

@@ -1,0 +1,111 @@
+"""What each instance of a driver has to do. The seed varies the settings and the steps, as applications vary."""
+
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, INPUT, OUTPUT, PARTITIONS, PRODUCED
+from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Feature, Role
+from fencepost.model.kernel.randomness import Stream
+
+Job = dict[str, Any]
+
+DESCRIBE = "describe"
+#: Two consumers, two pipelines and a producer.
+MOST_INSTANCES = 5
+_STEPS = 100
+#: Short timeouts keep a run short. The session timeout is the least that brokers allow. A JoinGroup request waits for
+#: up to max.poll.interval.ms, so a consumer's requests may take longer than that.
+_PRODUCER = {"acks": "all", "enable.idempotence": True, "request.timeout.ms": 3000, "reconnect.backoff.max.ms": 1000}
+_TRANSACTIONS = {"transaction.timeout.ms": 10_000}
+_CONSUMER = {
+    "auto.offset.reset": "earliest",
+    "isolation.level": "read_committed",
+    "auto.commit.interval.ms": 1000,
+    "session.timeout.ms": 6000,
+    "heartbeat.interval.ms": 1000,
+    "max.poll.interval.ms": 6000,
+    "request.timeout.ms": 7000,
+    "reconnect.backoff.max.ms": 1000,
+}
+#: Each is a value and its weight.
+_BURSTS = ((1, 30), (2, 6), (3, 6), (6, 2), (20, 1))
+_SIZES = ((0, 20), (30, 50), (300, 20), (3000, 2), (20_000, 1))
+_PAUSES_MS = ((0, 6), (10, 8), (40, 28), (150, 4), (600, 1))
+_POLL_PAUSES_MS = ((20, 2), (200, 5), (400, 3), (800, 1))
+
+
+def jobs_of(seed: int, unsupported: Collection[str], properties: Mapping[str, str]) -> list[Job]:
+    """Return the job of each instance. A second member of a group causes rebalances; they also end some stalls."""
+    draw = Stream(seed, "driver jobs")
+    members = {
+        Role.PRODUCER: 1,
+        Role.CONSUMER: draw.between(1, 2),
+        Role.PIPELINE: 2 if draw.chance(1, 3) and Feature.GROUP_METADATA not in unsupported else 1,
+    }
+    shared = {"cooperative": draw.chance(1, 2), "properties": dict(properties)}
+    return [
+        _job(Stream(seed, f"{role} {member}"), role, member) | shared
+        for role in Role
+        if not any(feature in unsupported for feature in ROLE_NEEDS[role])
+        for member in range(members[role])
+    ]
+
+
+def describing_job(properties: Mapping[str, str]) -> Job:
+    """Return the job that asks only for the first line. It has all fields, so a driver reads it as any other."""
+    return jobs_of(0, (), properties)[0] | {"role": DESCRIBE}
+
+
+def _job(draw: Stream, role: Role, member: int) -> Job:
+    """The first consumer stays and commits by itself, so that every run has such commits and can show a stall."""
+    is_second_consumer = role is Role.CONSUMER and member > 0
+    producer = _PRODUCER | {"linger.ms": draw.choice((0, 5, 50)), "compression.type": draw.choice(("none", "gzip"))}
+    if role is Role.PIPELINE:
+        producer |= _TRANSACTIONS | {"transactional.id": f"{role}-{member}"}
+    elif draw.chance(1, 4):
+        producer["delivery.timeout.ms"] = 5000
+    return {
+        "role": role.value,
+        "inputs": {Role.CONSUMER: [FED, PRODUCED, OUTPUT], Role.PIPELINE: [INPUT]}.get(role, []),
+        "output": OUTPUT if role is Role.PIPELINE else PRODUCED,
+        "producer": producer,
+        "consumer": _CONSUMER
+        | {
+            "group.id": GROUPS.get(role, role.value),
+            "enable.auto.commit": is_second_consumer and draw.chance(1, 2),
+            "max.partition.fetch.bytes": draw.choice((32_768, 1_048_576)),
+        },
+        "close_after_ms": draw.between(4000, 12_000) if is_second_consumer else 0,
+        "steps": _producer_steps(draw) if role is Role.PRODUCER else _reading_steps(draw, role),
+    }
+
+
+def _producer_steps(draw: Stream) -> list[dict[str, Any]]:
+    """Some producers wait after each step, and others have many sends open."""
+    waits_in_20 = draw.choice((0, 0, 1, 20))
+    return [
+        {
+            "records": [
+                {"partition": draw.below(PARTITIONS), "size": draw.weighted(_SIZES)}
+                for _ in range(draw.weighted(_BURSTS))
+            ],
+            "wait": draw.chance(waits_in_20, 20),
+            "commit": False,
+            "pause_ms": draw.weighted(_PAUSES_MS),
+        }
+        for _ in range(_STEPS)
+    ]
+
+
+def _reading_steps(draw: Stream, role: Role) -> list[dict[str, Any]]:
+    """The second transaction writes its records and is aborted, so that every run has one."""
+    commits_in_6 = 5 if role is Role.PIPELINE else 3
+    return [
+        {
+            "records": [],
+            "wait": number == 1 or draw.chance(1, 2),
+            "commit": number != 1 and draw.chance(commits_in_6, 6),
+            "pause_ms": draw.weighted(_POLL_PAUSES_MS),
+        }
+        for number in range(_STEPS)
+    ]

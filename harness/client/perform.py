@@ -1,0 +1,120 @@
+"""One run of a driver, as a campaign against an application performs it."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, fields
+from typing import Any
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.kafka.client_library.checker import ClientLibrary
+from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
+from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.harness.application.feed import Feeder
+from fencepost.harness.application.live_cluster import LiveCluster
+from fencepost.harness.application.plan import Feed, Plan, Run
+from fencepost.harness.application.real_time import new_cluster
+from fencepost.harness.application.series import NO_FAULTS
+from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
+from fencepost.harness.client.driver import environments, secrets_in
+from fencepost.harness.client.evidence import Evidence
+from fencepost.harness.client.jobs import Job, jobs_of
+from fencepost.harness.client.protocol import Library, Translator
+from fencepost.harness.client.table import Table, outcomes_of
+from fencepost.harness.client.transcript import Transcript
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.text.printer import Printer
+from fencepost.histories.durations import duration
+
+#: The arguments of `LiveCluster` that a driver needs. Only a pipeline's topics get hashes of their values, so the
+#: other two are named as one.
+CLUSTER = {
+    "topics": [f"{topic}:{PARTITIONS}" for topic in TOPICS],
+    "pipelines": [f"{INPUT}:{OUTPUT}", f"{FED}:{PRODUCED}"],
+}
+#: How often a pipeline may give up in one run.
+RESTARTS = 1000
+_FEEDS = {Role.CONSUMER: Feed(FED, 4), Role.PIPELINE: Feed(INPUT, 4)}
+_LOOK_S = 0.5
+
+
+@dataclass(frozen=True, kw_only=True)
+class ClientPlan(Plan):
+    """library: as the driver has described it. properties: the user's, for its clients."""
+
+    library: Library
+    properties: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(slots=True)
+class ClientResult(ApplicationResult):
+    """`data` also has the library and its guarantees, and each violation the requests that led to it."""
+
+    def print(self, page: Printer, verbose: bool = False) -> None:
+        ApplicationResult.print(self, page, verbose)
+        page.line()
+        Table([self.data["extra"]]).print(page)
+
+
+def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
+    """Run the driver once in all its roles, and check it. Raises InputError."""
+    assert isinstance(plan, ClientPlan)
+    jobs = jobs_of(run.seed, plan.library.unsupported, plan.properties)
+    with new_cluster(plan, run._replace(instances=len(jobs))) as cluster:
+        watch.begin("running")
+        cluster.end_setup()
+        cluster.inject(*map(_until_healed, run.faults))
+        transcript = _conduct(plan, run, jobs, cluster, watch)
+        cluster.stop(watch)
+    return _explained(cluster.result(watch), transcript)
+
+
+def _until_healed(fault: Any) -> Any:
+    """The conductor ends a fault that would remain, to see the driver recover from that too."""
+    if not isinstance(fault, Mapping) or not fault.get("remains"):
+        return fault
+    kept = {name: value for name, value in fault.items() if name not in ("remains", "duration")}
+    return kept | {"duration_us": UNTIL_HEALED_US}
+
+
+def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener) -> Transcript:
+    server, (name, version, unsupported) = cluster.server, plan.library
+    roles = [job["role"] for job in jobs]
+    with server.locked() as execution:
+        assert execution.wire_spec.contents is not None
+        translator = Translator(execution.wire_spec.contents, secrets_in(plan.properties))
+        facts = ClientFacts(name, version, roles, unsupported, has_faults=run.name != NO_FAULTS)
+        conductor, transcript = Conductor(execution, cluster.course, facts, translator, run.seed), Transcript(execution)
+        end_us = execution.cluster.now_us + plan.timeout_us
+
+    def hear(instance: int, lines: list[bytes]) -> None:
+        with server.locked():
+            conductor.hear(instance, lines)
+
+    supervisor = cluster.supervise(
+        plan.command._replace(variables=environments(jobs), listener=hear, on_exit=conductor.note_exit)
+    )
+    with Feeder(server, [feed for role, feed in _FEEDS.items() if role in roles], plan.timeout_us) as feeder:
+        is_over = is_late = False
+        while not (is_over or is_late):
+            has_ended = supervisor.wait(_LOOK_S) or server.error is not None or feeder.failure is not None
+            with server.locked() as execution:
+                is_over, is_late = conductor.look() or has_ended, execution.cluster.now_us > end_us
+            watch.at(0, conductor.words)
+    late = f"the run had not ended after {duration(plan.timeout_us)} ({conductor.words}); raise --timeout"
+    reasons = (conductor.shortfall, feeder.failure) if is_over else (late,)
+    cluster.course.gaps += [Gap(GapKind.UNFINISHED, why) for why in reasons if why]
+    return transcript
+
+
+def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResult:
+    result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
+    own = [one for one in result.data["violations"] if one["checker"] == ClientLibrary.name]
+    evidence = Evidence(result.run.header, result.events, transcript.exchanges) if own else None
+    for violation in own if evidence is not None else ():
+        violation |= evidence.fields(violation)  # type: ignore[union-attr]
+    result.data["extra"] = outcomes_of(result.run)
+    result.data |= Table([result.data["extra"]]).to_data()
+    # What a library logs under faults says little, unless the driver has failed.
+    if not any(gap.kind == GapKind.COMMAND_FAILED for gap in result.run.gaps):
+        result.data["application"]["output"] = []
+    return result
