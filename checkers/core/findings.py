@@ -64,6 +64,8 @@ class Result:
     crashed: it raised an exception, so its violations are listed but do not count.
     events_checked: how many events it read that could have contradicted one of its rules.
     gap_kinds: the kind of each gap; `not-checked` for one that is not listed.
+    expected_counts: the number of expected losses of each rule, including those not kept.
+    unchecked: (rule, the name of a reason) -> the number of checks that were left out for that reason.
     covered, not_covered: what of an application was checked and what was not, a phrase each.
     compared: for each rule about a client library, how many of the driver's reports could have broken it.
     """
@@ -81,6 +83,8 @@ class Result:
     covered: list[str] = field(default_factory=list)
     not_covered: list[str] = field(default_factory=list)
     compared: dict[str, int] = field(default_factory=dict)
+    expected_counts: dict[str, int] = field(default_factory=dict)
+    unchecked: dict[tuple[str, str], int] = field(default_factory=dict)
 
     @property
     def verdict(self) -> str:

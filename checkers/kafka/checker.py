@@ -12,7 +12,7 @@ from fencepost.checkers.core.findings import KEPT_PER_RULE, Excuse, Result, Viol
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import Consumer
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
@@ -48,6 +48,7 @@ class BaseChecker(Consumer):
         "_expected_counts",
         "_gap_kinds",
         "_seen",
+        "_skip_counts",
         "counts",
         "excused",
         "gaps",
@@ -80,6 +81,7 @@ class BaseChecker(Consumer):
         self._gap_kinds: dict[str, GapKind] = {}
         self._expected_counts: dict[str, int] = {}
         self._seen: set[tuple[Hashable, ...]] = set()
+        self._skip_counts: dict[tuple[str, str], int] = {}
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -114,7 +116,7 @@ class BaseChecker(Consumer):
         if rule not in self.rules:
             raise ValueError(f"{rule.name} is not in {type(self).__name__}.rules; add it there")
         events = (*sorted({*others, *cause.events} - {event.index}), event.index)
-        decision = self.state.policy.decide(Finding(cause, rule.assumes, event.time_us, events))
+        decision = self.state.policy.decide(Finding(cause, rule.assumes, event.time_us, events, key or event.key))
         counts = self.counts if decision.reason is None else self._expected_counts
         counts[rule.name] = counts.get(rule.name, 0) + 1
         if counts[rule.name] > KEPT_PER_RULE:
@@ -131,6 +133,17 @@ class BaseChecker(Consumer):
         is_new = finding not in self._seen
         self._seen.add(finding)
         return is_new
+
+    def skip(self, rule: Rule, reason: Reason) -> None:
+        """Count a check that cannot be made because of a loss or a missing node. Never leave one out without this.
+
+        If the check can be made, report the finding with its cause instead. If the policy does not tolerate the reason,
+        the verdict cannot be VALID.
+        """
+        skipped = rule.name, reason.name
+        if skipped not in self._skip_counts and not self.state.policy.tolerates(Cause(reason)):
+            self.gap(f"{rule.name} could not be checked everywhere ({reason.name})")
+        self._skip_counts[skipped] = self._skip_counts.get(skipped, 0) + 1
 
     def gap(self, reason: str, kind: GapKind | None = None) -> None:
         """Record why something could not be checked. The verdict then cannot be VALID."""
@@ -158,6 +171,8 @@ class BaseChecker(Consumer):
             self.gaps,
             is_applicable,
             gap_kinds=self._gap_kinds,
+            expected_counts=self._expected_counts,
+            unchecked=self._skip_counts,
         )
 
 

@@ -34,13 +34,14 @@ REPLACED_LEADER = Reason(
 RETRY_DUPLICATE = Reason("duplicate-without-idempotence", "A producer without idempotence sent a batch again.", True)
 WEAK_ACKS = Reason("weak-acks", "A hand-written produce with `acks=0` or `acks=1` did not wait for replication.", True)
 READ_UNCOMMITTED = Reason("read-uncommitted", "A pipeline at `read_uncommitted` processed an aborted record.", True)
-LOST_WITH_LOG = Reason("lost-with-log", "An expected loss took a transaction's records, markers, state or input.")
+LOST_WITH_LOG = Reason("lost-with-log", "An expected loss took the records, markers or state that the rule rests on.")
 UNCLEAN_ELECTION = Reason("unclean-election-asked-for", "An administrator requested an unclean election.")
 QUORUM_WIPED = Reason("quorum-lost-its-disks", "So many voters lost their disks that a majority lacks the metadata.")
 WIPED_DISK = Reason("wiped-disk", "A voter or ZooKeeper server lost a vote, an epoch or its log with its disk.")
 MAJORITY_LOST = Reason("majority-lost", "A majority of the voters is gone permanently.")
 NODE_MISSING = Reason("outside-the-core", "Recovery needs a node that a permanent fault still affects.")
 UNREGISTERED = Reason("unregistered-on-request", "An administrator unregistered the broker.")
+BUSY_APPLICATION = Reason("busy-application", "An application did not poll, or an ACL kept it out of its group.")
 CATASTROPHE = Reason("beyond-what-is-promised", "A catastrophic fault had destroyed what the rule rests on.")
 
 REASONS = (
@@ -59,6 +60,7 @@ REASONS = (
     READ_UNCOMMITTED,
     LOST_WITH_LOG,
     WEAK_ACKS,
+    BUSY_APPLICATION,
 )
 
 

@@ -2,11 +2,12 @@
 
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.observations import METADATA_LOG, has_transactions
 from fencepost.checkers.core.rule import Assumption
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.vocabulary import DiskLost, Injected
 
 _METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
@@ -54,6 +55,9 @@ class Catastrophes:
     def __init__(self, header: dict[str, Any]) -> None:
         self.consumes = frozenset({*header.get("beyond", ()), "disk-lost"})
         self.destroyed: dict[Assumption, Destruction] = {}
+        #: The partitions that have lost records. Transactions and internal topics carry a loss to other partitions.
+        self._partitions: set[str] = set()
+        self._may_spread = has_transactions(header)
         #: node -> the last catastrophic fault that hit it
         self._hit: dict[int, str] = {}
         #: The nodes whose latest fault was catastrophic.
@@ -65,6 +69,14 @@ class Catastrophes:
             self._take_fault(event)
         elif isinstance(event, DiskLost) and event.node in self._hit:
             self._take_loss(event, Destruction(event.time_us, self._hit[event.node]))
+
+    def has_destroyed(self, assumption: Assumption, time_us: int, key: str | None) -> bool:
+        """Whether a finding about `key` at that time cannot rely on the assumption."""
+        if assumption not in self.destroyed or self.destroyed[assumption].time_us > time_us:
+            return False
+        is_partition = key is not None and key.rpartition("-")[2].isdecimal()
+        is_spared = is_partition and key not in self._partitions and not self._may_spread
+        return assumption != Assumption.RECORDS or not is_spared
 
     def _take_fault(self, event: Injected) -> None:
         for node in event.nodes:
@@ -81,3 +93,5 @@ class Catastrophes:
                 self.destroyed.setdefault(Assumption.METADATA, destruction)
         elif file not in _EPOCH_FILES and (was_synced or event.node in self._just_hit):
             self.destroyed.setdefault(Assumption.RECORDS, destruction)
+            self._partitions.add(file)
+            self._may_spread |= file.startswith(OFFSETS_TOPIC)

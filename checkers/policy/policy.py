@@ -13,12 +13,13 @@ from fencepost.histories.event import Event
 
 
 class Finding(NamedTuple):
-    """What the policy needs to know of a finding. events: the indexes of all events that show it."""
+    """What the policy needs to know of a finding. events: the indexes of those that show it. key: its subject."""
 
     cause: Cause
     assumes: tuple[Assumption, ...] = ()
     time_us: int = 0
     events: tuple[int, ...] = ()
+    key: str | None = None
 
 
 class Decision(NamedTuple):
@@ -84,9 +85,8 @@ def _forced_fault(policy: Policy, finding: Finding, decision: Decision) -> Decis
 
 
 def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
-    """After a catastrophic fault has destroyed what a rule assumes, its violations are expected losses."""
-    destroyed = policy.catastrophes.destroyed
-    is_void = any(each in destroyed and destroyed[each].time_us <= finding.time_us for each in finding.assumes)
+    """After a catastrophic fault has destroyed what a finding's rule assumes, the finding is an expected loss."""
+    is_void = any(policy.catastrophes.has_destroyed(each, finding.time_us, finding.key) for each in finding.assumes)
     return decision._replace(reason=CATASTROPHE) if is_void and decision.reason is None else None
 
 

@@ -19,6 +19,7 @@ from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.partition_ledger import (
     Acknowledgement,
     CommitMark,
+    Fork,
     KnownLoss,
     LeaderStart,
     LeaderView,
@@ -103,12 +104,10 @@ class Ledger(ReplicaState):
         return True
 
     def is_exempt(self, partition: PartitionLedger, log: ReplicaLog) -> bool:
-        """Whether the rules skip this log, because the partition is forked or the broker is deleting the topic.
+        """Whether the rules skip this log, because the broker is deleting the topic.
 
         In ZooKeeper mode, a broker may host the replica again, empty, after an interrupted deletion.
         """
-        if partition.forked:
-            return True
         created = self.view.created.get(partition.topic_id, 0)
         return log.deleted and self.requests.is_deletion_requested(partition.topic, partition.topic_id, created)
 
@@ -121,11 +120,15 @@ class Ledger(ReplicaState):
     def required_isr_size(self, partition: PartitionLedger, leader: LeaderView) -> int:
         """Return the ISR size that the leader needs to commit records.
 
-        The configured min.insync.replicas counts. The leader's own value is used only if the history has no other.
+        The configured min.insync.replicas counts. The leader's own value is used only if the history has no other. The
+        number of replicas caps it, and the leader may not know that a reassignment has added some.
         """
         configured = self.view.lowest_min_isr.get(partition.topic_id, leader.min_isr)
         state = self.view.partitions.get(partition.name)
-        return configured if state is None or configured <= len(state.replicas) else len(state.replicas)
+        required = configured if state is None or configured <= len(state.replicas) else len(state.replicas)
+        if state is None or leader.min_isr >= required:
+            return required
+        return min(required, max(leader.min_isr, self.view.fewest_replicas(partition.name, leader.known_epoch)))
 
     # --- leaders --------------------------------------------------------------------------------------------------
 
@@ -137,6 +140,7 @@ class Ledger(ReplicaState):
         leader = partition.leaders[log.node] = LeaderView(
             log.node, event.leader_epoch, event.index, event.partition_epoch, isr, isr, min_isr, event.high_watermark
         )
+        leader.known_epoch = event.partition_epoch
         partition.min_isr = self.required_isr_size(partition, leader)
         self._exempt_members(partition, leader)
         resumed = any(start.epoch == leader.epoch for start in partition.starts)
@@ -144,7 +148,8 @@ class Ledger(ReplicaState):
         start = LeaderStart(log.node, leader.epoch, tuple(log.entries), event, resumed, missing_in_epoch)
         partition.starts.append(start)
         if resumed and any(fault.unseen is not None for fault in log.outstanding):
-            partition.forked = True
+            ends = [*(replica.end for replica in partition.replicas.values()), *(one.end for one in log.outstanding)]
+            partition.forks.append(Fork(start, range(log.end, max(ends))))
         if partition.newest is None or start.epoch >= partition.newest.epoch:
             partition.newest = start
         if partition.missing_at_start(start):
@@ -393,7 +398,7 @@ def _remember_losses(
         elif len(groups) > 1:
             only = frozenset(entries)
         explanation = f"{decision.before} {cause.explanation}. {decision.after}".strip()
-        partition.known_losses.append(KnownLoss(start, only, decision.reason is not None, explanation, cause))
+        partition.known_losses.append(KnownLoss(start, only, decision.reason is not None, explanation, cause, entries))
 
 
 def _end_exemption(partition: PartitionLedger, node: int) -> None:

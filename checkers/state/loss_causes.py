@@ -9,6 +9,8 @@ This loss is never expected.
 committed metadata, and the committed metadata does contradict itself. (The quorum's own rules check whether the voters
 had lost it at the same time.)
 
+*Fork.* The record is at an offset at which the replicas may differ, or the leader has it after such an offset (`Fork`).
+
 *Unclean election.* The leader was neither in the ISR nor an eligible leader replica. Its log ends before the record, or
 has a leftover of an older epoch there. The loss is expected if an administrator requested the election. If
 unclean.leader.election.enable=true allowed it, the violation names that setting. Example: the ISR is {1} and broker 1
@@ -156,9 +158,9 @@ class LossCauses:
         if self.has_quorum_forgotten(start.event.index):
             wipes = tuple(self._wiped[node] for node in sorted(self._wiped))
             return Cause(causes.QUORUM_WIPED, "Too few voters still had the metadata on their disks", wipes)
-        if partition.forked and partition.min_isr >= 2:
-            why = "A leader lost records in a disk fault and resumed its epoch, which no controller could notice"
-            return Cause(causes.UNSEEN_BOUNCE, f"{why}. The logs of the replicas have differed since")
+        fork = partition.fork_behind(entry, start.entries)
+        if fork is not None and partition.min_isr >= 2:
+            return fork.consequence()
         held = (known.epoch for known in partition.starts if known.epoch < start.epoch and known.holds(entry))
         election = self.unclean_election(partition, max(entry.epoch, max(held, default=-1)), start.epoch)
         if election is not None:
@@ -251,6 +253,6 @@ def _fault(partition: PartitionLedger, node: int, entry: LogEntry) -> DiskFault 
     """Return the node's last disk fault that took the entry."""
     log = partition.replicas.get(node)
     for fault in reversed(log.faults if log is not None else ()):
-        if fault.lost(entry):
+        if fault.lost(entry) or (partition.forks and any(map(entry.is_like, fault.still_lost))):
             return fault
     return None

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import group_partition
 from fencepost.histories.vocabulary import MetadataApplied, RecordFields
 
 NO_LEADER = -1
@@ -169,6 +170,9 @@ class MetadataView(Consumer):
     contradicted: the index of the first event whose records contradict earlier ones, or None.
     lowest_min_isr: topic id -> the lowest min.insync.replicas that the topic has had, if the history shows one. The
     lowest value counts, because a broker may not know the latest change.
+    highest_min_isr: likewise the highest.
+    created_us: partition -> when it was created.
+    unregistered: broker -> the event that unregistered it, until it registers again.
     is_migrated: a KRaft quorum has taken over the metadata from ZooKeeper.
     on_zookeeper: broker -> whether it registered with that quorum as a ZooKeeper-mode broker.
     """
@@ -186,6 +190,9 @@ class MetadataView(Consumer):
         self.registered: dict[int, list[int]] = {}
         self.contradicted: int | None = None
         self.lowest_min_isr: dict[str, int] = {}
+        self.highest_min_isr: dict[str, int] = {}
+        self.created_us: dict[str, int] = {}
+        self.unregistered: dict[int, Event] = {}
         self.is_migrated = False
         self.on_zookeeper: dict[int, bool] = {}
         self._properties: dict[str, Any] = header.get("properties") or {}
@@ -195,6 +202,8 @@ class MetadataView(Consumer):
         self._listed: dict[int, dict[str, None]] = {}
         self._configs: dict[tuple[str, str, str], str | None] = {}
         self._records: dict[int, Any] = {}
+        #: partition -> (the last partition epoch with it, a former number of replicas) for each change of that number
+        self._replica_counts: dict[str, list[tuple[int, int]]] = {}
 
     # --- queries --------------------------------------------------------------------------------------------------
 
@@ -205,6 +214,20 @@ class MetadataView(Consumer):
     def is_unfenced(self, broker: int) -> bool:
         """Whether the broker is registered and not fenced."""
         return broker in self.brokers and not self.brokers[broker].fenced
+
+    def home(self, topic: str, owner: str) -> str:
+        """Return the partition of an internal topic that stores a group or an id; the topic, if it does not exist."""
+        partitions = sum(topic_of(name) == topic for name in self.partitions)
+        return f"{topic}-{group_partition(owner, partitions)}" if partitions else topic
+
+    def credible_min_isr(self, topic_id: str, reported: int) -> int:
+        """Return the min.insync.replicas that a leader reports, but no more than the topic has ever had."""
+        return min(reported, self.highest_min_isr.get(topic_id, reported))
+
+    def fewest_replicas(self, name: str, partition_epoch: int) -> int:
+        """Return the fewest replicas that a partition has had in that partition epoch or since."""
+        former = [count for epoch, count in self._replica_counts.get(name, ()) if epoch >= partition_epoch]
+        return min([len(self.partitions[name].replicas), *former])
 
     def in_isr_of(self, broker: int) -> list[str]:
         """The partitions whose ISR lists the broker."""
@@ -271,6 +294,7 @@ class MetadataView(Consumer):
         for topic_id, name in self._topic_names.items():
             if topic_id not in self.removed and (value := self.setting(name, "min.insync.replicas", "")):
                 self.lowest_min_isr[topic_id] = min(int(value), self.lowest_min_isr.get(topic_id, int(value)))
+                self.highest_min_isr[topic_id] = max(int(value), self.highest_min_isr.get(topic_id, 0))
 
     def _remove_topic(self, offset: int, topic_id: str, event: Event, changes: Changes) -> None:
         self.removed[topic_id] = Removal(event.index, event.time_us)
@@ -291,9 +315,12 @@ class MetadataView(Consumer):
         if after is None:
             return
         self._topic_partitions[topic_id][partition] = None
+        self.created_us.setdefault(partition, event.time_us)
         if before is None or before.leader_epoch != after.leader_epoch:
             election = Election(after.leader, after.leader_epoch, offset, event.index, event.time_us, before)
             self.elections[partition, after.leader_epoch] = election
+        if before is not None and len(before.replicas) != len(after.replicas):
+            self._replica_counts.setdefault(partition, []).append((before.partition_epoch, len(before.replicas)))
         self._set(partition, after)
         changes.note(PartitionChange(partition, offset, before, after))
 
@@ -302,11 +329,13 @@ class MetadataView(Consumer):
         before = after = self.brokers.get(broker)
         if kind == "UnregisterBrokerRecord":
             self.brokers.pop(broker, None)
+            self.unregistered[broker] = event
             changes.note(BrokerChange(broker, offset, before, None))
             return
         if kind == "RegisterBrokerRecord":
             self.registered.setdefault(event.index, []).append(broker)
             self._known_brokers[broker] = None
+            self.unregistered.pop(broker, None)
             after = Registration(fields["broker_epoch"], fields["incarnation_id"], True, False, offset)
         if after is not None:
             given = {

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, UNSEEN_BOUNCE, Cause
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.histories.event import Event
 
@@ -16,6 +16,7 @@ class LeaderView:
 
     event: the index of its `leader-start`.
     partition_epoch: None if the leader has reported a newer ISR, but not yet the partition epoch of that ISR.
+    known_epoch: the last partition epoch that it has reported.
     isr: the committed ISR, as the leader knows it. maximal: the ISR including pending changes.
     running: the process is alive, and the replica has not been stopped.
     exempt: the members that had a disk fault. They may lack records while this ISR lists them.
@@ -29,6 +30,7 @@ class LeaderView:
     maximal: tuple[int, ...]
     min_isr: int
     high_watermark: int
+    known_epoch: int = 0
     running: bool = True
     exempt: dict[int, None] = field(default_factory=dict)
 
@@ -73,6 +75,7 @@ class KnownLoss(NamedTuple):
 
     only: limits the loss to these entries; None for all of them.
     excused: the loss is expected, and not a violation. explanation: its cause, for messages.
+    entries: the committed entries that were missing when it was recorded.
     """
 
     start: LeaderStart
@@ -80,10 +83,34 @@ class KnownLoss(NamedTuple):
     excused: bool
     explanation: str
     cause: Cause = NO_CAUSE
+    entries: Sequence[LogEntry] = ()
 
     def covers(self, entry: LogEntry) -> bool:
         """Whether the entry is part of this loss."""
         return self.start.follows(entry) and not self.start.holds(entry) and (self.only is None or entry in self.only)
+
+    def consequence(self) -> Cause:
+        """Return the cause of another finding that rests on the lost records. It is expected only if the loss is."""
+        why = f"{self.start.event.key} had lost committed records"
+        return Cause(LOST_WITH_LOG if self.excused else None, why, (self.start.event.index,))
+
+
+class Fork(NamedTuple):
+    """A leader lost the end of its log and resumed its epoch (`start`), and no controller could notice.
+
+    Its followers may keep other records at these `offsets`, and Kafka never detects that. All other offsets must match.
+    """
+
+    start: LeaderStart
+    offsets: range
+
+    def consequence(self) -> Cause:
+        """Return the cause of a finding about one of its offsets."""
+        why = (
+            f"A leader lost offsets {self.offsets.start} to {self.offsets.stop - 1} in a disk fault and resumed its "
+            "epoch, which no controller could notice. The replicas may differ there"
+        )
+        return Cause(UNSEEN_BOUNCE, why, (self.start.event.index,))
 
 
 @dataclass(slots=True)
@@ -115,8 +142,7 @@ class PartitionLedger:
     known_losses: the losses found so far. pending: leaders that lack records and whose election is not reported yet.
     below_minimum: entry acknowledged with acks=all while the ISR was below min.insync.replicas -> that ISR. The loss of
     such an entry is never expected.
-    forked: a leader lost the end of its log and resumed its epoch, and no controller could notice. Its followers have
-    other records at the same offsets and epoch, and Kafka never detects that.
+    forks: where the replicas may differ. After a fork, equal records at later offsets are different `LogEntry` objects.
     """
 
     key: str
@@ -134,7 +160,7 @@ class PartitionLedger:
     below_minimum: dict[LogEntry, tuple[int, ...]] = field(default_factory=dict)
     known_losses: list[KnownLoss] = field(default_factory=list)
     pending: list[LeaderStart] = field(default_factory=list)
-    forked: bool = False
+    forks: list[Fork] = field(default_factory=list)
     #: The effective min.insync.replicas of the leader that reported last.
     min_isr: int = 1
 
@@ -209,6 +235,35 @@ class PartitionLedger:
                 return self.marks[position].event
         acknowledgement = self.acknowledged.get((entry.offset, entry.record))
         return None if acknowledgement is None else acknowledgement.event.index
+
+    def fork_at(self, offset: int) -> Fork | None:
+        """Return the fork because of which the replicas may differ at this offset."""
+        return next((fork for fork in self.forks if offset in fork.offsets), None)
+
+    def fork_behind(self, entry: LogEntry, entries: Sequence[LogEntry]) -> Fork | None:
+        """Return the fork that explains why a log does not hold an entry: it has another record there, or a copy."""
+        if not self.forks:
+            return None
+        if entry.offset < len(entries) and entries[entry.offset].is_like(entry):
+            return next((fork for fork in self.forks if fork.offsets and fork.offsets.start <= entry.offset), None)
+        return self.fork_at(entry.offset)
+
+    def losses(self) -> list[KnownLoss]:
+        """Return all losses so far, and the forks as losses. One that is still pending counts as expected.
+
+        That hides nothing, because `LeaderCompleteness` reports it as soon as its cause is known.
+        """
+        pending = [KnownLoss(start, None, True, "", entries=self.missing_at_start(start)) for start in self.pending]
+        forks = [KnownLoss(one.start, None, True, "", entries=self._written_at(one.offsets)) for one in self.forks]
+        return [*self.known_losses, *pending, *forks]
+
+    def _written_at(self, offsets: range) -> list[LogEntry]:
+        """Return every entry that some replica has had at these offsets."""
+        found, level = [], [self.root]
+        for offset in range(offsets.stop):
+            level = [child for entry in level for child in entry.children.values()]
+            found += level if offset in offsets else []
+        return found
 
     def loss_of(self, entry: LogEntry) -> KnownLoss | None:
         """Return the loss that includes the entry, even a pending one. None if the entry is not lost."""

@@ -29,6 +29,10 @@ class LogEntry:
             found = self.children[(epoch, record)] = LogEntry(self.offset + 1, epoch, record)
         return found
 
+    def is_like(self, other: "LogEntry") -> bool:
+        """Whether both are the same record of the same epoch, even if the records before them differ."""
+        return (self.offset, self.epoch, self.record) == (other.offset, other.epoch, other.record)
+
     def __repr__(self) -> str:
         return f"{self.record} at offset {self.offset} of epoch {self.epoch}"
 

@@ -223,7 +223,7 @@ class ReplicaState(Consumer):
     def _isr_changed(self, event: ev.IsrChanged) -> None:
         leader = self.of(event).leaders.get(event.node)
         if leader is not None and leader.epoch == event.leader_epoch:
-            leader.partition_epoch = event.partition_epoch
+            leader.partition_epoch = leader.known_epoch = event.partition_epoch
             leader.set_isr(event.isr, event.maximal_isr)
 
     # --- lookup ---------------------------------------------------------------------------------------------------

@@ -11,7 +11,9 @@ from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import TransactionLogs
 from fencepost.checkers.state.transactions import Transactions
 from fencepost.checkers.state.voters import VoterSets
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 
 class SharedState:
@@ -41,6 +43,13 @@ class SharedState:
         topic_id = partition.partition("/")[2]
         created = self.metadata.created.get(topic_id, 0)
         return self.ledger.requests.is_deletion_requested(topic_of(partition), topic_id, created)
+
+    def needed_by(self, operation: ev.TransactionalOperation) -> list[str]:
+        """Return the partitions to which a completed `txn` wrote records or offsets, or wanted to."""
+        if not isinstance(operation, ev.Txn):
+            return []
+        offsets = [] if operation.group is None else [self.metadata.home(OFFSETS_TOPIC, operation.group)]
+        return [*(key for key, _, _ in operation.sends), *offsets]
 
     def updates(self, event: Event) -> list[tuple[str, Handler]]:
         """The parts that learn from events of this kind, in order, each with the method to call."""

@@ -93,7 +93,7 @@ class Transactions(Consumer):
         self.final_reads: dict[str, FinalReadCommitted] = {}
         self.final_offsets: dict[str, Call[ev.FinalOffsets]] = {}
         self.unclean: dict[str, Event] = {}
-        self.timed_out: Event | None = None
+        self.timed_out: ev.TransactionalOperation | None = None
         self._open: dict[int | None, Event] = {}
 
     @handles()

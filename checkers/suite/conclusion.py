@@ -34,7 +34,9 @@ def conclude(
     kinds = {gap.message: gap.kind for gap in gaps}
     for result in results:
         kinds |= {f"{result.checker}: {gap}": result.gap_kinds.get(gap, GapKind.NOT_CHECKED) for gap in result.gaps}
-        evidence.leave_out("expected losses", len(result.excused))
+        evidence.leave_out("expected losses", max(len(result.excused), sum(result.expected_counts.values())))
+        for (rule, reason), number in result.unchecked.items():
+            evidence.leave_out(f"checks of {rule} ({reason})", number)
         if result.is_applicable:
             evidence.check(f"events for {result.checker}", result.events_checked)
         else:

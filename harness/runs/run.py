@@ -366,6 +366,11 @@ def verdict_report(
         "events": len(events),
         "violations": violations,
         "excused": excused,
+        "unchecked": [
+            {"rule": rule, "checker": result.checker, "reason": reason, "count": number}
+            for result in results
+            for (rule, reason), number in result.unchecked.items()
+        ],
         "checkers": checkers,
         "evidence": conclusion.evidence.to_json(),
         "gaps": [{"kind": gap.kind.value, "message": gap.message} for gap in conclusion.gaps],

@@ -38,6 +38,17 @@ def shared_notes(first: Iterable[str], second: Iterable[str]) -> list[str]:
     return [note for note in first if without_numbers(note) in others]
 
 
+def skipped_checks(unchecked: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Return a line for each reason in the field `unchecked`: "3 checks of ConsistentRead: lost-with-log"."""
+    by_reason: dict[str, Counter[str]] = {}
+    for one in unchecked:
+        by_reason.setdefault(one["reason"], Counter())[one["rule"]] += one["count"]
+    names = {
+        why: ", ".join(rules) if len(rules) <= 2 else count(len(rules), "rule") for why, rules in by_reason.items()
+    }
+    return [f"{count(rules.total(), 'check')} of {names[why]}: {why}" for why, rules in by_reason.items()]
+
+
 def expected_losses(reasons: Iterable[str]) -> list[str]:
     """Return a line for each reason, given once for each loss: "2 expected losses: last-replica-standing"."""
     return [f"{count(number, 'expected loss')}: {reason}" for reason, number in Counter(reasons).items()]

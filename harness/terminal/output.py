@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
-from fencepost.harness.terminal.notes import expected_losses, notes_of
+from fencepost.harness.terminal.notes import expected_losses, notes_of, skipped_checks
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import joined
@@ -139,6 +139,7 @@ def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, la
         page.line(f"  and {count(len(violations) - MAX_SHOWN, 'more violation')} (results.json has them)")
     print_evidence(page, data, verbose)
     print_excused(page, data["excused"], verbose, 2)
+    page.listed("skipped", skipped_checks(data.get("unchecked", ())), 2)
 
 
 def print_evidence(page: Printer, data: dict[str, Any], verbose: bool) -> None:

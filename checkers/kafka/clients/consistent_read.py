@@ -14,6 +14,7 @@ from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
@@ -100,6 +101,8 @@ class ConsistentRead(BaseChecker):
                     (before[1].index,),
                     key=partition.key,
                 )
+            else:
+                self.skip(CONSISTENT, LOST_WITH_LOG)
             if not required:
                 return
         if before is None or before[0] is not entry:
@@ -131,7 +134,10 @@ class ConsistentRead(BaseChecker):
         if start is None or not start.follows(entry):
             return
         held = start.entries[entry.offset].record if entry.offset < len(start.entries) else None
-        if held == entry.record or not self.state.ledger.is_required(partition, entry, event):
+        if held == entry.record:
+            return
+        if not self.state.ledger.is_required(partition, entry, event):
+            self.skip(CONSISTENT, LOST_WITH_LOG)
             return
         difference = "with a log that ends before that record" if held is None else f"with {held} at that offset"
         self.report(

@@ -142,7 +142,7 @@ class FalseRefusals(BaseChecker):
 
     @handles()
     def _on_recovered(self, event: ev.Recovered) -> None:
-        self._has_recovered = self._heal is not None and not self._heal.outside
+        self._has_recovered = self._heal is not None
 
     @handles()
     def _on_loss(self, event: ev.LogTruncate | ev.DiskLost | ev.ReplicaStopped) -> None:

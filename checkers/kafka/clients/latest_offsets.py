@@ -15,6 +15,7 @@ from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -60,14 +61,18 @@ class LatestOffsets(BaseChecker):
         if offset > highest:
             self.report(RULE, f"{words}, but no high watermark was above {highest}", event)
         partitions = [partition for partition in self.state.ledger.partitions.values() if partition.key == event.key]
-        if len(partitions) == 1 and _is_intact(partitions[0]) and not is_read_committed(event):
-            for mark in partitions[0].marks:
-                if mark.event < invoked and mark.epoch <= epoch and offset < mark.end:
-                    self.report(
-                        RULE, f"{words}, but {mark.end} records were committed before the request", event, (mark.event,)
-                    )
-                    return
+        if len(partitions) > 1 or is_read_committed(event):
+            return
+        for partition in partitions:
+            marks = [one for one in partition.marks if one.event < invoked and one.epoch <= epoch and offset < one.end]
+            if marks and marks[-1].event < _last_setback(partition):
+                self.skip(RULE, LOST_WITH_LOG)
+            elif marks:
+                message = f"{words}, but {marks[-1].end} records were committed before the request"
+                self.report(RULE, message, event, (marks[-1].event,))
 
 
-def _is_intact(partition: PartitionLedger) -> bool:
-    return not (partition.known_losses or partition.pending or any(start.resumed for start in partition.starts))
+def _last_setback(partition: PartitionLedger) -> int:
+    """Return the index of the last start of a leader that lacked records, or that resumed from its checkpoint."""
+    starts = [*(loss.start for loss in partition.losses()), *(start for start in partition.starts if start.resumed)]
+    return max((start.event.index for start in starts), default=-1)

@@ -26,6 +26,7 @@ from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log, SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
+from fencepost.checkers.policy.causes import QUORUM_WIPED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
@@ -140,13 +141,17 @@ class ClientMetadata(BaseChecker):
 
     def finish(self) -> Result:
         """Match the records with the clients' writes. Check their order, and the creations and deletions by name."""
-        if self._last is None or not self.is_applicable or self.state.metadata.contradicted is not None:
+        if self._last is None or not self.is_applicable:
             return super().finish()
         appends: list[Operation] = []
         names: dict[str, list[Operation]] = {}
         resolved = 0
         created_us: dict[str, int] = {}
+        contradicted = self.state.metadata.contradicted
         for record in self._records:
+            if contradicted is not None and record.committed.index >= contradicted:
+                self.skip(self.rules[0], QUORUM_WIPED)
+                continue
             found, topic_id = self._interval(record), record.details[0]
             if found is None:
                 if record.f == "delete-topic" and topic_id in created_us:

@@ -21,6 +21,7 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
+from fencepost.checkers.policy.causes import NODE_MISSING, QUORUM_WIPED, WIPED_DISK
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, Event
@@ -74,7 +75,10 @@ class Images(RowChecker):
 
     def _can_replay(self, next_offset: int) -> bool:
         """A broker can be ahead of every controller, and only controllers report records."""
-        return self.state.metadata.contradicted is None and min(next_offset, self._applied_end) <= self._replayed_end
+        if self.state.metadata.contradicted is not None:
+            self.skip(METADATA, QUORUM_WIPED)
+            return False
+        return min(next_offset, self._applied_end) <= self._replayed_end
 
 
 class ZkCaches(RowChecker):
@@ -95,7 +99,6 @@ class ZkCaches(RowChecker):
         self._claims: dict[int | None, Event] = {}
         #: The reports that the next `controller-ready` or `quiet-end` checks.
         self._reports: list[ev.DerivedState] = []
-        self._has_remaining_faults = False
         #: The topics and the `type:name` of the ACL resources that may have changed without a notification.
         self._unnotified: set[str | None] = set()
 
@@ -118,15 +121,15 @@ class ZkCaches(RowChecker):
             self._unnotified.add(event.key)
 
     @handles()
-    def _on_heal(self, event: ev.Heal) -> None:
-        self._has_remaining_faults = bool(event.outside)
-
-    @handles()
     def _check_reports(self, event: ev.ControllerReady | ev.QuietEnd) -> None:
         reports, self._reports = self._reports, []
         is_end = isinstance(event, ev.QuietEnd)
-        if self.state.metadata.contradicted is None and not (is_end and self._has_remaining_faults):
-            for report in reports:
+        for report in reports:
+            if self.state.metadata.contradicted is not None:
+                self.skip(METADATA, WIPED_DISK)
+            elif report.node in self.state.faults.failed:
+                self.skip(METADATA, NODE_MISSING)
+            else:
                 self._check(report, event.time_us - GRACE_US if is_end else self._claims[event.node].time_us)
 
     def _check(self, report: ev.DerivedState, since_us: int) -> None:

@@ -5,7 +5,6 @@ from typing import Any
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.roles import Consumer
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 
 class ConsumerChecker(BaseChecker):
@@ -20,14 +19,3 @@ class ConsumerChecker(BaseChecker):
     def consumers_of(self, group: str) -> list[Consumer]:
         """Return the consumers of a group that exist after the current event."""
         return [consumer for consumer in self.state.timeline.consumers.now.values() if consumer.group == group]
-
-    def has_lost_records(self, topic: str = OFFSETS_TOPIC) -> bool:
-        """Return whether committed records of the topic are lost. Other rules decide whether that is expected."""
-        return any(
-            log.topic == topic and (log.known_losses or log.forked or log.pending)
-            for log in self.state.ledger.partitions.values()
-        )
-
-
-def topic_of(partition: str) -> str:
-    return partition.rpartition("-")[0]

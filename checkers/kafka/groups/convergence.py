@@ -8,6 +8,9 @@ the recovery period; or if it is never right after the heal. The workload may go
 Time does not count while the application of one of its consumers is busy, or waits in a slow operation, or while an
 ACL denies a request to the group.
 
+A finding is an expected loss if the surviving nodes cannot serve the group's partition of __consumer_offsets, or if
+that partition has lost a record about one of its members, which has heard nothing new since.
+
 Kafka does not promise these for a classic group, so they are not required:
 
 - A member whose JoinGroup has no response counts as absent until that request times out.
@@ -21,12 +24,16 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import CONVERGES
+from fencepost.checkers.policy.causes import BUSY_APPLICATION, Cause
+from fencepost.checkers.state.group_losses import loss_of_group
 from fencepost.checkers.state.metadata_view import key_of, topic_of
 from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 #: An operation that takes longer than this keeps its application from polling.
 _SLOW_US = 500_000
@@ -40,7 +47,7 @@ class _Group:
     snapshot: that of the newest coordinator, if it is a consumer group.
     unled_since_us: its last snapshot, until a classic generation has a leader that watches the topics.
     is_replaced: a static member of the classic group was replaced without a rebalance.
-    is_exempt: it is not checked, because it has consumers that report nothing, or because it was reported.
+    is_exempt: it is not checked, because it has consumers that report nothing, or because of a violation.
     """
 
     changed: Event
@@ -58,7 +65,7 @@ class Convergence(ConsumerChecker):
 
     name = "convergence"
     rules = (CONVERGES,)
-    consumes = frozenset({"heal", "quiet-end"})
+    consumes = frozenset({"heal"})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -79,31 +86,31 @@ class Convergence(ConsumerChecker):
 
     def before(self, event: Event) -> None:
         heal = self.state.faults.heal
-        if heal is None or heal.outside:
+        if heal is None:
             return
-        quiet_us = heal.quiet_us
+        is_end = event.f == "quiet-end" and event.time_us >= heal.time_us + heal.quiet_us
         for name, group in self._groups.items():
             changed_us = max(group.changed.time_us, group.busy_until_us, heal.time_us)
-            is_quiet = event.time_us >= max(changed_us + self._bound_us, heal.time_us + quiet_us // 2)
+            is_quiet = event.time_us >= max(changed_us + self._bound_us, heal.time_us + heal.quiet_us // 2)
             if group.is_exempt or (group.has_converged and not is_quiet):
                 continue
             if any(self._blocks(invocation, name, event.time_us) for invocation in self._open.values()):
-                group.busy_until_us, group.has_converged = max(group.busy_until_us, event.time_us), True
-                continue
-            problem = self._problem(name, group, event.time_us)
-            if problem is None:
+                group.busy_until_us = max(group.busy_until_us, event.time_us)
+            elif (problem := self._problem(name, group, event.time_us)) is None:
                 group.has_converged = True
-            elif is_quiet or (event.f == "quiet-end" and event.time_us >= max(heal.time_us + quiet_us, changed_us)):
+            elif is_quiet or (is_end and event.time_us >= group.busy_until_us + self._bound_us):
                 self._report(name, group, problem, is_quiet, heal, event)
 
     @handles()
+    def _on_end(self, end: ev.QuietEnd) -> None:
+        for group in self._groups.values():
+            if not (group.has_converged or group.is_exempt) and end.time_us < group.busy_until_us + self._bound_us:
+                self.skip(CONVERGES, BUSY_APPLICATION)
+
+    @handles()
     def _on_decision(self, event: ev.Authorised) -> None:
-        if (
-            self.state.faults.heal
-            and not event.allowed
-            and (group := self._groups.get(event.key.removeprefix("group:")))
-        ):
-            group.busy_until_us, group.has_converged = max(group.busy_until_us, event.time_us), True
+        if not event.allowed and (group := self._groups.get(event.key.removeprefix("group:"))):
+            group.busy_until_us = max(group.busy_until_us, event.time_us)
 
     @handles()
     def _on_stopped(self, event: ev.NodeStopped) -> None:
@@ -147,7 +154,8 @@ class Convergence(ConsumerChecker):
             return False
         consumers = [one for one in self.consumers_of(group) if one.node == self._node_of(invocation)]
         if _polled_group(invocation) == group:
-            return sum(one.status in ("joining", "joined") for one in consumers) > 1
+            members = [one.state for one in consumers if one.state and one.status in ("joining", "joined")]
+            return len(members) > 1 and any(state.protocol == "classic" for state in members)
         return bool(consumers)
 
     def _node_of(self, operation: ev.Operation) -> int:
@@ -157,6 +165,8 @@ class Convergence(ConsumerChecker):
     def _on_operation(self, event: ev.KafkaOperation) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
+            if isinstance(event, ev.Txn) and event.transform:  # a pipeline's worker does not report its partitions
+                self._groups.setdefault(event.group or "", _Group(event)).is_exempt = True
             return
         invocation = self._open.pop(event.process, event)
         for name, group in self._groups.items() if self.state.faults.heal else ():
@@ -196,8 +206,20 @@ class Convergence(ConsumerChecker):
             if len(owners) > 1:
                 return f"{' and '.join(owners)} own {partition}"
             if not owners and not group.is_replaced and self._is_noticed(partition, group, consumers, now_us):
+                if self._is_half_deleted(name, partition):
+                    continue
                 return f"no consumer owns {partition}"
         return self._target_problem(group.snapshot, consumers) if group.snapshot and consumers else None
+
+    def _is_half_deleted(self, group: str, key: str) -> bool:
+        """In ZooKeeper mode, brokers no longer list a topic whose deletion waits for a failed replica."""
+        if not self.state.faults.failed:
+            return False
+        name = next(name for name in self.state.metadata.partitions if key_of(name) == key)
+        reason = Survivors(self.header, self.state).not_deleted(name).reason
+        if reason is not None and self.is_new(group, key):
+            self.skip(CONVERGES, reason)
+        return reason is not None
 
     def _is_present(self, consumer: Consumer, now_us: int) -> bool:
         state = consumer.state
@@ -227,8 +249,9 @@ class Convergence(ConsumerChecker):
         return None if snapshot.state == "Stable" else f"the group is {snapshot.state}"
 
     def _report(self, name: str, group: _Group, problem: str, is_quiet: bool, heal: Event, event: Event) -> None:
-        group.is_exempt = True
-        if self.has_lost_records():
+        cause = self._cause(name)
+        group.is_exempt = cause.reason is None
+        if not self.is_new(name, cause.reason):
             return
         quiet = f"Nothing has changed in the group since {seconds(group.changed.time_us)}"
         message = (
@@ -236,7 +259,16 @@ class Convergence(ConsumerChecker):
             f"{seconds(heal.time_us)}. {quiet if is_quiet else 'The group has kept changing since then'}"
         )
         last = [one.index for each in self.consumers_of(name) for one in (each.state, each.rebalanced) if one]
-        self.report(CONVERGES, message, event, (group.changed.index, *last), key=name)
+        self.report(CONVERGES, message, event, (group.changed.index, *last), key=name, cause=cause)
+
+    def _cause(self, name: str) -> Cause:
+        """A coordinator that has forgotten a change of a joined member does not send that member its state again."""
+        found = [Survivors(self.header, self.state).unavailable(self.state.metadata.home(OFFSETS_TOPIC, name))]
+        for one in self.consumers_of(name):
+            if one.state is not None and one.status == "joined":
+                heard = max(one.state, one.rebalanced or one.state)
+                found.append(loss_of_group(self.header, self.state, name, heard, one.member))
+        return first_expected(found)
 
 
 def _polled_group(operation: Event) -> str | None:

@@ -10,7 +10,8 @@ not returned. If the consumer dies now, the group never gets that record.
 the response. The next owner returns that record again (KAFKA-14196).
 
 Consumers are taken to start at the earliest offset. A partition is not checked if a client asked to delete its topic,
-or set its offset from outside the group.
+or set its offset from outside the group. A loss excuses only findings about the lost offsets, and a repetition after
+the loss of the group's commit.
 """
 
 from collections import defaultdict
@@ -20,8 +21,10 @@ from typing import Any
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import Target
-from fencepost.checkers.kafka.groups.consumers import ConsumerChecker, topic_of
+from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, NOT_AHEAD
+from fencepost.checkers.state.group_losses import loss_at, loss_of_group
+from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -165,6 +168,8 @@ class Delivery(ConsumerChecker):
         partition.gaps.append((max(read), records[0][0], revocation, poll))
         repeated = [offset for offset, record in records if read.get(offset) == record]
         if repeated:
+            # A consumer starts again from the earliest offset if its position is beyond the end of the log.
+            cause = loss_at(self.state, key, max(read))
             self.report(
                 HAND_OVER,
                 f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer {poll.consumer} "
@@ -172,6 +177,7 @@ class Delivery(ConsumerChecker):
                 poll,
                 (revocation.index,),
                 key=key,
+                cause=cause if cause.explanation else loss_of_group(self.header, self.state, group, revocation, key),
             )
 
     def _is_checked(self, group: str, key: str) -> bool:
@@ -180,8 +186,6 @@ class Delivery(ConsumerChecker):
             and group not in self._transactional
             and topic_of(key) not in self._deleted
             and not self._partitions[group, key].is_exempt
-            and not self.has_lost_records()
-            and not self.has_lost_records(topic_of(key))
         )
 
     def finish(self) -> Result:
@@ -195,30 +199,27 @@ class Delivery(ConsumerChecker):
         known = {**self._written.get(key, {}), **partition.returned}
         offsets = sorted(known, reverse=True)
         for committed, event in partition.commits:
-            while offsets and offsets[-1] in partition.returned and partition.returned[offsets[-1]].index < event.index:
-                offsets.pop()
-            if offsets and offsets[-1] < committed:
-                self.report(
-                    NOT_AHEAD,
-                    f"At {seconds(event.time_us)} group {group} had committed offset {committed} of {key}, "
-                    f"but no poll had returned the record at offset {offsets[-1]}. If the consumer stops then, the "
-                    "group never gets that record",
-                    event,
-                    (known[offsets[-1]].index,),
-                    key=key,
-                )
-                break
+            while offsets and offsets[-1] < committed:
+                offset = offsets.pop()
+                if offset in partition.returned and partition.returned[offset].index < event.index:
+                    continue
+                cause = loss_at(self.state, key, offset)
+                if self.is_new(NOT_AHEAD, group, key, cause.reason):
+                    message = (
+                        f"At {seconds(event.time_us)} group {group} had committed offset {committed} of {key}, but no "
+                        f"poll had returned the record at offset {offset}. If the consumer stops then, the group never "
+                        "gets that record"
+                    )
+                    self.report(NOT_AHEAD, message, event, (known[offset].index,), key=key, cause=cause)
         for last, first, revocation, poll in partition.gaps:
-            skipped = [one for one in range(last + 1, first) if one in known and one not in partition.returned]
-            if skipped:
-                self.report(
-                    HAND_OVER,
-                    f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer "
-                    f"{poll.consumer} began at offset {first}, so no poll returned offset {skipped[0]}",
-                    poll,
-                    (revocation.index,),
-                    key=key,
-                )
+            for offset in (one for one in range(last + 1, first) if one in known and one not in partition.returned):
+                cause = loss_at(self.state, key, offset)
+                if self.is_new(HAND_OVER, key, poll.index, cause.reason):
+                    message = (
+                        f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer {poll.consumer} began at "
+                        f"offset {first}, so no poll returned offset {offset}"
+                    )
+                    self.report(HAND_OVER, message, poll, (revocation.index,), key=key, cause=cause)
 
 
 def _handed(revocation: ev.ConsumerRebalanced, partition: str) -> str:

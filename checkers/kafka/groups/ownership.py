@@ -13,8 +13,10 @@ member that misses a rebalance stays in the group.
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.groups.consumers import ConsumerChecker, topic_of
+from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
+from fencepost.checkers.state.group_losses import loss_of_group
+from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -109,15 +111,13 @@ class Ownership(ConsumerChecker):
     def _report_double(
         self, partition: str, gain: ev.ConsumerRebalanced, owner: Consumer, event: Event, *others: int
     ) -> None:
-        if not self.has_lost_records():
-            self.report(
-                DOUBLE_OWNER,
-                f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got "
-                f"{partition} in epoch {gain.generation}. But {owner} had not given it up, and was "
-                "still a member",
-                event,
-                (gain.index, *others),
-            )
+        message = (
+            f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got {partition} in epoch "
+            f"{gain.generation}. But {owner} had not given it up, and was still a member"
+        )
+        earlier = min(gain, owner.rebalanced or gain)
+        cause = loss_of_group(self.header, self.state, gain.key, earlier, earlier.member)
+        self.report(DOUBLE_OWNER, message, event, (gain.index, *others), cause=cause)
 
     # --- leaving --------------------------------------------------------------------------------------------------
 

@@ -16,6 +16,7 @@ from fencepost.checkers.kafka.guarantees.order import find_reordered
 from fencepost.checkers.kafka.guarantees.real import RealReader
 from fencepost.checkers.kafka.guarantees.simulation import SimulationReader
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader
+from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
@@ -109,7 +110,8 @@ class ClientGuarantees(Guarantees):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         self._is_real = header.get("target") == "kafka"
-        super().__init__(header, state, (RealReader if self._is_real else SimulationReader)(header, state))
+        self._operations = (RealReader if self._is_real else SimulationReader)(header, state)
+        super().__init__(header, state, self._operations)
         if not self._is_real:
             self.needs = frozenset({"log-append", "leader-start", "high-watermark", "metadata-applied"})
 
@@ -125,13 +127,17 @@ class ClientGuarantees(Guarantees):
             # The simulation's reader leaves the reads of lost records out, so a weak write's loss excuses no other.
             has_losses = any(self._is_real or one.send.acks == ACKS_ALL for one in found.lost)
             self._check_reads(partition, has_losses)
+        for _ in range(self._operations.lost_reads):
+            self.skip(rules.LINEARIZABLE, LOST_WITH_LOG)
         self._note_unchecked(losses)
         return super().finish()
 
     def _check_reads(self, partition: Partition, has_losses: bool) -> None:
         for damage in reads.find_refused(partition):
             self.found(rules.REFUSED, damage)
-        if not has_losses:  # after a loss, clients have seen two logs
+        if has_losses:  # after a loss, clients have seen two logs
+            self.skip(rules.LINEARIZABLE, LOST_WITH_LOG)
+        else:
             self.found(rules.LINEARIZABLE, reads.find_contradiction(partition, self.reader))
             for rule, damage in reads.find_poll_anomalies(partition):
                 self.found(rule, damage)

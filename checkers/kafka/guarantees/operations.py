@@ -36,6 +36,8 @@ class OperationReader(Reader):
         self._open: dict[int, Event] = {}
         self._unanswered: dict[int, list[Send]] = {}
         self._number = 0
+        #: The number of records that were read, and that are left out because they were lost later.
+        self.lost_reads = 0
 
     @handles(INVOKE)
     def _on_produce(self, event: ev.Produce) -> None:

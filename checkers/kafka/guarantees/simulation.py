@@ -2,8 +2,8 @@
 
 They say which of two topics with one name got a record, whether a leader acknowledged an indeterminate write, and what
 the newest leader's log has. They also supply the cause of a loss. An expected loss is listed once, by
-`LeaderCompleteness`, so its records are neither promised nor read here. The replicas of a forked partition (see
-`PartitionLedger`) are no longer one log, so only its losses are checked.
+`LeaderCompleteness`, so its records are neither promised nor read here. Neither are the offsets of a `Fork`, at which
+the replicas may differ.
 
 A record that the user's producers send with acks=0 or acks=1 is promised once a leader has written it. So is one
 of a hand-written produce (`asked_acks` in the header), whose loss is expected.
@@ -78,8 +78,8 @@ class SimulationReader(OperationReader):
     def _partition(self, ledger: PartitionLedger, sends: dict[str, Send]) -> Partition:
         partition = Partition(ledger.key, ledger.topic_id, list(sends.values()))
         self._promise(ledger, partition, sends)
-        if not ledger.forked and sends:
-            pairs = ((entry.offset, entry.record) for entry in ledger.committed)
+        if sends:
+            pairs = ((one.offset, one.record) for one in ledger.committed if not ledger.fork_at(one.offset))
             partition.log = Log(batches_of(pairs, sends, False), self._last)
         partition.finals = [
             final_log(invocation, read, sends)
@@ -105,14 +105,14 @@ class SimulationReader(OperationReader):
             send.promise, send.offset = acknowledged.event, acknowledged.offset
             if entry is not None:
                 self._entries[send] = entry
-        if not ledger.forked and ledger.topic_id not in self.state.metadata.removed:
+        if ledger.topic_id not in self.state.metadata.removed:
             for send in answered:
                 if send.acks != ACKS_ALL and send.acks in (*self.promised_acks, *self.header.get("asked_acks", ())):
                     self._promise_weakly(ledger, send)
 
     def _promise_weakly(self, ledger: PartitionLedger, send: Send) -> None:
         written = self.state.ledger.written(ledger.key, send.records[0])
-        if written and all(place is ledger and ledger.is_required(entry) for place, entry in written):
+        if written and all(place is ledger and _is_intact(ledger, entry) for place, entry in written):
             self._entries[send] = written[-1][1]
             send.promise, send.offset = send.answer, written[-1][1].offset
 
@@ -174,6 +174,7 @@ class SimulationReader(OperationReader):
                 if ledger is not None:
                     offsets, records = zip(*part, strict=True)
                     partitions[ledger.name].reads.append(read._replace(offsets=offsets, records=records))
+        self.lost_reads += sum(ledger is None for ledger in places.values())
 
     def _find(self, key: str, offset: int, record: str) -> PartitionLedger | None:
         """Prefer the partition in which the record is committed, then one in which no copy of it is lost.
@@ -182,8 +183,12 @@ class SimulationReader(OperationReader):
         """
         places: dict[PartitionLedger, list[LogEntry]] = {}
         for ledger, entry in self.state.ledger.written(key, record):
-            if entry.offset == offset and not ledger.forked:
+            if entry.offset == offset and not ledger.fork_at(offset):
                 if ledger.is_committed(entry):
                     return ledger
                 places.setdefault(ledger, []).append(entry)
         return next((ledger for ledger, entries in places.items() if all(map(ledger.is_required, entries))), None)
+
+
+def _is_intact(ledger: PartitionLedger, entry: LogEntry) -> bool:
+    return ledger.is_required(entry) and ledger.fork_at(entry.offset) is None

@@ -183,8 +183,8 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
         rule, procedure = (ROLLBACK_COMPLETES, "rollback") if operator.rolls_back else (COMPLETES, "migration")
         what = f"At {seconds(event.time_us)} the {procedure} is still at the step {operator.next}"
         needed = (*(() if operator.rolls_back else header["controllers"]), *header["zookeepers"], *header["brokers"])
-        if unavailable := sorted(node for node in needed if node in faults.failed or not faults.is_up(node)):
-            message = f"{what}: the nodes {unavailable} were down or had a permanent fault"
+        if unavailable := sorted(node for node in needed if node in faults.failed):
+            message = f"{what}: the nodes {unavailable} have a permanent fault"
             self.report(rule, message, event, cause=Cause(NODE_MISSING))
         else:
             self.report(rule, f"{what}, although all faults had ended.", event)

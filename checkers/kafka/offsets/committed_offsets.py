@@ -31,6 +31,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
+from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
@@ -212,14 +213,12 @@ class CommittedOffsets(Generations):
             if commit.offset == offset:
                 return
             possible.append(commit)
-            if (
-                commit.ok is not None
-                and commit.ok < invocation.index
-                and self._is_required(commit, event)
-                and not self._was_replaced_by_lost(commit, possible[:-1], epoch, event)
-            ):
+            if commit.ok is None or commit.ok >= invocation.index:
+                continue
+            if self._is_required(commit, event) and not self._was_replaced_by_lost(commit, possible[:-1], epoch, event):
                 required = commit
                 break
+            self.skip(READABLE, LOST_WITH_LOG)
         if offset == NONE_COMMITTED and (required is None or self._was_deleted(place[2])):
             return
         if not self.is_applicable:

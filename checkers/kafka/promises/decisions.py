@@ -14,6 +14,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import QUORUM_WIPED
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -112,7 +113,11 @@ class Decisions(BaseChecker):
 
     def _check_committed(self, event: ev.ReplicaEvent, field: str, epoch: int) -> None:
         state = self.state.metadata.partitions.get(identity(event.key, event.topic_id))
-        if state is not None and epoch > getattr(state, field) and self.state.metadata.contradicted is None:
+        if state is None or epoch <= getattr(state, field):
+            return
+        if self.state.metadata.contradicted is not None:
+            self.skip(DECIDED, QUORUM_WIPED)
+        else:
             self._report(
                 event,
                 f"used the {field.replace('_', ' ')} {epoch} of {event.key}, but only {getattr(state, field)} "

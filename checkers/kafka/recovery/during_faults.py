@@ -28,6 +28,7 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.core.rule import MIGRATION, ZK
 from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, DeadlineChecker, timed_rule
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
 from fencepost.checkers.state.metadata_view import identity, key_of, topic_of
 from fencepost.checkers.state.shared import SharedState
@@ -140,7 +141,7 @@ class DuringFaults(DeadlineChecker):
             limits_us["replicas"],
             "Broker {node} should have rejoined the ISR of {key}",
             "It has been out of the ISR",
-            lambda clock: self._with_leader(clock, [(clock.node,)], changes_isr=True),
+            self._catch_up_needs,
         )
         self._load = Deadline(
             COORDINATOR,
@@ -388,6 +389,13 @@ class DuringFaults(DeadlineChecker):
             return self._with_controller(clock, [(leader, member) for member in members])
         return self._with_controller(clock, [(leader,)])
 
+    def _catch_up_needs(self, clock: Clock) -> Iterator[Needs]:
+        """A broker whose former process is still registered must first wait for that session to expire."""
+        process = self.state.timeline.last(NOW, ev.BrokerState, node=clock.node)
+        is_stale = process is not None and process.incarnation_id != self.state.metadata.brokers[clock.node].incarnation
+        for needs in self._with_leader(clock, [(clock.node,)], changes_isr=True):
+            yield needs._replace(extra_us=needs.extra_us + self._limits_us["brokers"]) if is_stale else needs
+
     def _commit_needs(self, clock: Clock) -> Iterable[Needs]:
         metadata, leader = self.state.metadata, self._leaders[clock.key]
         if clock.key not in metadata.partitions:  # a leader may append before it learns that its topic is deleted
@@ -395,7 +403,8 @@ class DuringFaults(DeadlineChecker):
         followers = [member for member in self._online_isr(clock.key) if member != leader.node]
         # The minimum may have risen since the leader last reported it.
         wanted = int(metadata.setting(topic_of(clock.key), "min.insync.replicas", "1"))
-        min_isr = max(1, leader.min_isr or 0, min(wanted, len(metadata.partitions[clock.key].replicas)))
+        reported = metadata.credible_min_isr(clock.key.partition("/")[2], leader.min_isr or 0)
+        min_isr = max(1, reported, min(wanted, len(metadata.partitions[clock.key].replicas)))
         return self._with_leader(clock, combinations(followers, min_isr - 1), changes_isr=True)
 
     def _with_leader(self, clock: Clock, groups: Iterable[tuple[int, ...]], changes_isr: bool) -> Iterable[Needs]:

@@ -2,7 +2,7 @@
 
 The check happens at `quiet-end`, the end of the run. That is at least `quiet_us` after `heal`, or some time after all
 servers were seen to have recovered. A history without these two events is not checked. If permanent faults remain, only
-the surviving nodes must recover (see `remaining_faults`). `services` describes the rules about client operations.
+the surviving nodes must recover (see `state.survivors`). `services` describes the rules about client operations.
 
 Examples of violations:
 
@@ -28,16 +28,17 @@ from fencepost.checkers.core.rule import WITH_QUORUM, ZK
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.final_state import Operator, Server, read
-from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults, missing_node
+from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transaction, waits_for_failed_node
 from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, Attempts, LateOperations
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.metadata_view import PartitionMetadata, key_of
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.plurals import count
 
 LEADER_ELECTED = timed_rule(
@@ -93,12 +94,12 @@ class Liveness(RecoveryChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._failed = RemainingFaults(header, state)
         self._operations = LateOperations(state, max(1, len(header.get("clients") or ())))
         #: Each `metadata-applied` that went further than all earlier ones.
         self._images: list[ev.MetadataApplied] = []
         #: broker or partition -> the event of its last committed change
         self._changed: dict[int | str, Event] = {}
+        self._survivors = Survivors(header, state)
         #: The final state of each surviving server.
         self._nodes: dict[int, Server] = {}
         self._is_checked = False
@@ -116,7 +117,6 @@ class Liveness(RecoveryChecker):
             self._images.append(event)
         changes = self.state.metadata.changes
         if changes is not None:
-            self._failed.note_changes(event, changes)
             self._changed.update((change.partition, event) for change in changes.partitions)
             self._changed.update((change.broker, event) for change in changes.brokers)
 
@@ -136,14 +136,18 @@ class Liveness(RecoveryChecker):
         if operator and (operator.next is not None or operator.rolls_back != (self.header.get("mode") == ZK)):
             return
         self._is_checked = True
-        for broker, event in self._failed.find_unregistered().items():
+        self._survivors = survivors = Survivors(self.header, self.state)
+        for broker, event in survivors.unregistered.items():
             message = f"Broker {broker} was unregistered at {seconds(event.time_us)}, as a client had requested"
             self.report(UNFENCED, message, end, (event.index,), cause=Cause(causes.UNREGISTERED))
-        self._nodes = {node: read(Server, end.nodes[str(node)]) for node in self._failed.surviving(map(int, end.nodes))}
+        self._nodes = {node: read(Server, end.nodes[str(node)]) for node in survivors.among(map(int, end.nodes))}
         # Brokers may have been added since the header was written.
         added = [node for node, state in sorted(self._nodes.items()) if "broker" in state.roles]
-        self._failed.brokers = self._failed.surviving(dict.fromkeys((*(self.header.get("brokers") or ()), *added)))
-        if not self._is_majority_lost(end):
+        survivors.brokers = survivors.among(dict.fromkeys((*(self.header.get("brokers") or ()), *added)))
+        if self._is_majority_lost(end):
+            for rule in self.rules[1:]:
+                self.skip(rule, causes.MAJORITY_LOST)
+        else:
             self._check_quorum()
             self._check_metadata(end)
             self._check_brokers()
@@ -163,7 +167,7 @@ class Liveness(RecoveryChecker):
     def _present_voters(self) -> list[int]:
         """Return the surviving voters that have not lost their disks."""
         voters = self.state.voters
-        return self._failed.surviving(voter for voter in voters.in_force if voter not in voters.lost)
+        return self._survivors.among(voter for voter in voters.in_force if voter not in voters.lost)
 
     def _is_majority_lost(self, end: Event) -> bool:
         """Return whether the quorum has permanently lost its majority. If so, report that as an expected loss."""
@@ -218,7 +222,7 @@ class Liveness(RecoveryChecker):
     # --- brokers and partitions -------------------------------------------------------------------------------------
 
     def _check_brokers(self) -> None:
-        for broker in self._failed.brokers:
+        for broker in self._survivors.brokers:
             state, registered = self._state_of(broker).broker, self.state.metadata.brokers.get(broker)
             if state is None:
                 what = "is not running"
@@ -235,12 +239,12 @@ class Liveness(RecoveryChecker):
 
     def _check_isr(self, name: str, partition: PartitionMetadata) -> None:
         rule, cause, leader, isr = ISR, NO_CAUSE, partition.leader, list(partition.isr)
-        running = [broker for broker in self._failed.brokers if self._state_of(broker).broker]
-        failed = sorted(self._failed.nodes.intersection((*isr, leader)))
+        running = [broker for broker in self._survivors.brokers if self._state_of(broker).broker]
+        failed = sorted(self._survivors.failed.intersection((*isr, leader)))
         is_moving = bool(self.state.voters.known and (partition.adding or partition.removing))
-        why = self._failed.why_without_leader(name)
-        if leader < 0 or (why is not None and leader in failed):
-            what, cause = f"has no leader (ISR {isr})", missing_node(why)
+        why = self._survivors.no_leader(name)
+        if leader < 0 or (why.reason and leader in failed):
+            what, cause = f"has no leader (ISR {isr})", why
         elif failed:
             what = f"(leader {leader}, ISR {isr}) still depends on the failed nodes {failed}"
         elif is_moving and set(partition.replicas).issubset((*partition.removing, *isr)):
@@ -248,7 +252,7 @@ class Liveness(RecoveryChecker):
             rule, what = REASSIGNED, f"is still being reassigned ({change}), although its ISR {isr} has all targets"
         elif missing := [replica for replica in partition.replicas if replica in running and replica not in isr]:
             what = f"has the ISR {isr}, without the running replicas {missing}"
-            cause = missing_node(self._failed.why_not_deleted(name))
+            cause = self._survivors.not_deleted(name)
         else:
             return
         key = key_of(name)
@@ -269,22 +273,23 @@ class Liveness(RecoveryChecker):
     # --- operations -------------------------------------------------------------------------------------------------
 
     def _check_operations(self, end: Event) -> None:
-        names = {key_of(name): name for name in self.state.metadata.partitions}
+        metadata, survivors = self.state.metadata, self._survivors
+        names = {key_of(name): name for name in metadata.partitions}
         for operation, key, attempts in self._operations.unanswered():
             rule, about, words = SERVICES[operation]
-            place = key if about == "partition" else self._offsets_partition(key) if about == "group" else None
-            name = names.get(place or "")
-            load = self.state.timeline.last(end.index, ev.CoordinatorLoaded, key=place or "")
+            place = key if about == "partition" else metadata.home(OFFSETS_TOPIC, key) if about == "group" else ""
+            load = self.state.timeline.last(end.index, ev.CoordinatorLoaded, key=place)
             attempts.ignore_loading(load.time_us if load else -1)
             failed, hanging = attempts.count_failures(
-                self._failed.created_us.get(name or "", 0), end.time_us - int(self.header.get("api_timeout_us", 0))
+                metadata.created_us.get(names.get(place, ""), 0), end.time_us - self.header.get("api_timeout_us", 0)
             )
-            if not failed + hanging or (about == "partition" and name is None) or self._is_moot(operation, attempts):
+            if not failed + hanging or (about == "partition" and key not in names) or self._is_impossible(attempts):
                 continue
             last = "is still open" if hanging else f"ended with {attempts.error}"
             what = f"no {words} {key} has succeeded in {count(failed + hanging, 'attempt')}. The last one {last}"
-            cause = missing_node(self._failed.why_not_served(operation, place, attempts, failed + hanging))
-            cause = cause if cause.reason else self._failed.cause_of_outage(rule, name)
+            waits = waits_for_failed_node(self.state, survivors, operation, key, attempts, failed + hanging)
+            cause = first_expected([waits, survivors.unavailable(place)])
+            cause = cause if cause.reason else blocked_by_transaction(self.state, survivors, rule, [place])
             self.report_unrecovered(rule, what, attempts.event, key=key, cause=cause)
         for key, written, polls in self._operations.unconsumed():
             if key in names:
@@ -292,16 +297,12 @@ class Liveness(RecoveryChecker):
                     f"none of {polls} polls has returned a record of {key} since a write to it was acknowledged at "
                     f"{seconds(written.time_us)}"
                 )
-                cause = self._failed.cause_of_outage(CONSUMED, names[key])
+                cause = survivors.unavailable(key)
+                if cause.reason is None:
+                    cause = blocked_by_transaction(self.state, survivors, CONSUMED, [key, OFFSETS_TOPIC])
                 self.report_unrecovered(CONSUMED, what, written.index, key=key, cause=cause)
 
-    def _is_moot(self, operation: str, attempts: Attempts) -> bool:
-        """In ZooKeeper mode a deletion waits for every replica. A topic cannot have more replicas than brokers."""
-        if attempts.error == "INVALID_REPLICATION_FACTOR":
-            return not 0 < abs(attempts.replicas) <= len({*self._failed.brokers, *self._failed.nodes})
-        return operation == "delete-topic" and bool(self._failed.nodes)
-
-    def _offsets_partition(self, group: str) -> str | None:
-        """Return the partition that holds a group's offsets, or None if the offsets topic does not exist yet."""
-        partitions = sum(name.startswith(OFFSETS_TOPIC) for name in self.state.metadata.partitions)
-        return f"{OFFSETS_TOPIC}-{group_partition(group, partitions)}" if partitions else None
+    def _is_impossible(self, attempts: Attempts) -> bool:
+        """Whether no cluster of this size could have created the topic."""
+        brokers = {*self._survivors.brokers, *self._survivors.failed}
+        return attempts.error == "INVALID_REPLICATION_FACTOR" and not 0 < abs(attempts.replicas) <= len(brokers)

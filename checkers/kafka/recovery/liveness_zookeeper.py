@@ -23,7 +23,6 @@ from fencepost.checkers.kafka.recovery.liveness import (
     UNFENCED,
     Liveness,
 )
-from fencepost.checkers.kafka.recovery.remaining_faults import missing_node
 from fencepost.checkers.state.metadata_view import key_of
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import ControllerClaimed
@@ -48,7 +47,7 @@ class ZkLiveness(Liveness):
         return header.get("mode") == ZK
 
     def _check_quorum(self) -> None:
-        servers = self._failed.surviving(self.header.get("zookeepers") or ())
+        servers = self._survivors.among(self.header.get("zookeepers") or ())
         peers = {server: peer for server in servers if (peer := self._state_of(server).zookeeper)}
         leaders = [server for server, peer in peers.items() if peer.state == "leading"]
         epoch = peers[leaders[0]].current_epoch if len(leaders) == 1 else None
@@ -64,14 +63,14 @@ class ZkLiveness(Liveness):
 
     def _check_controller(self) -> None:
         newest = max((claim.controller_epoch for claim in self.state.timeline.all(ControllerClaimed)), default=-1)
-        controllers = {broker: self._state_of(broker).controller for broker in self._failed.brokers}
+        controllers = {broker: self._state_of(broker).controller for broker in self._survivors.brokers}
         active = {broker: one.controller_epoch for broker, one in controllers.items() if one and one.active}
         if list(active.values()) != [newest]:
             what = f"the active controllers are the brokers {sorted(active)}, in the epochs {sorted(active.values())}"
             self.report_unrecovered(CONTROLLER, f"{what}. There must be exactly one, in epoch {newest}")
 
     def _check_metadata(self, end: Event) -> None:
-        for broker in self._failed.brokers:
+        for broker in self._survivors.brokers:
             state = self._state_of(broker).broker
             if state is None or state.cache is None:
                 continue
@@ -85,5 +84,5 @@ class ZkLiveness(Liveness):
                         f"but {wanted} is committed"
                     )
                     # The controller sends no updates for a topic that is being deleted.
-                    cause = missing_node(self._failed.why_not_deleted(name))
+                    cause = self._survivors.not_deleted(name)
                     self.report_unrecovered(METADATA, what, *self._last_change(name), node=broker, key=key, cause=cause)

@@ -118,7 +118,8 @@ class LaggingFollowers(DeadlineChecker):
 
     def _shrink_needs(self, clock: Clock) -> Iterator[Needs]:
         leader = self._leaders[clock.node, clock.key]
-        needed, replicas = leader.start.min_isr or 0, len(leader.start.replicas)
+        needed = self.state.metadata.credible_min_isr(leader.start.topic_id, leader.start.min_isr or 0)
+        replicas = len(leader.start.replicas)
         if self._may_need_all or needed == replicas:
             # The minimum is capped at the number of replicas, which a reassignment may have raised.
             state = self.state.metadata.partitions.get(identity(clock.key, leader.start.topic_id))

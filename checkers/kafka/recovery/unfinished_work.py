@@ -1,7 +1,8 @@
 """Work that the cluster has accepted or begun is finished by the end of the recovery period.
 
 A cluster can look healthy although it has ignored a request: a partition that was never reassigned has a leader and a
-full ISR. These rules are checked only at `quiet-end`, and only if no permanent fault remains.
+full ISR. These rules are checked at `quiet-end`. A permanent fault excuses only its own node, and the groups whose
+partition is unavailable without that node.
 """
 
 from collections.abc import Iterable, Sequence
@@ -11,11 +12,14 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
+from fencepost.checkers.policy.causes import NODE_MISSING, Cause
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 REASSIGNMENT = Rule("ReassignmentTakesEffect", "An acknowledged reassignment is committed.", "KIP-455")
 RESIGNS = timed_rule("CoordinatorResigns", "A broker unloads the groups of a partition that it no longer leads.")
@@ -44,6 +48,7 @@ class UnfinishedWork(RecoveryChecker):
 
     name = "unfinished-work"
     rules = (REASSIGNMENT, RESIGNS, REBALANCE, ANSWERED)
+    needs = frozenset({"metadata-applied"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -54,7 +59,7 @@ class UnfinishedWork(RecoveryChecker):
     @handles()
     def _on_end(self, event: ev.RequestUnanswered | ev.QuietEnd) -> None:
         heal = self.state.faults.heal
-        if heal is None or heal.outside:
+        if heal is None:
             return
         if isinstance(event, ev.RequestUnanswered):
             self._check_answer(event, heal)
@@ -65,7 +70,7 @@ class UnfinishedWork(RecoveryChecker):
 
     def finish(self) -> Result:
         faults = self.state.faults
-        return super().finish() if faults.heal and faults.end and not faults.failed else self.not_applicable()
+        return super().finish() if faults.heal and faults.end else self.not_applicable()
 
     @handles()
     def _on_reassign(self, event: ev.Reassign) -> None:
@@ -83,14 +88,16 @@ class UnfinishedWork(RecoveryChecker):
                 request.targets.update(targets)
             self._acknowledged = [one for one in self._acknowledged if not one[0].is_committed(one[1])]
 
-    def _check_answer(self, event: ev.RequestUnanswered, heal: Event) -> None:
+    def _check_answer(self, event: ev.RequestUnanswered, heal: ev.Heal) -> None:
         """A request that timed out before the heal has had the whole recovery period to complete or fail."""
-        if event.timed_out_us <= heal.time_us:
+        if event.node in heal.outside:
+            self.skip(ANSWERED, NODE_MISSING)
+        elif event.timed_out_us <= heal.time_us:
             message = (
                 f"Node {event.node} received a {event.request} from node {event.from_}, which gave up at "
                 f"{seconds(event.timed_out_us)}. The process has run ever since, but never responded"
             )
-            self.report(ANSWERED, message, event)
+            self.report(ANSWERED, message, event, cause=self._cause(event.node))
 
     def _check_reassignments(self, end: Event) -> None:
         for request, response in self._acknowledged:
@@ -99,7 +106,8 @@ class UnfinishedWork(RecoveryChecker):
                     f"the committed metadata has never had the replicas {request.replicas} for {response.key}, "
                     f"although that reassignment was acknowledged at {seconds(response.time_us)}"
                 )
-                self.report_unrecovered(REASSIGNMENT, what, request.invocation.index, response.index, key=response.key)
+                shown, cause = (request.invocation.index, response.index), self._cause(None)
+                self.report_unrecovered(REASSIGNMENT, what, *shown, key=response.key, cause=cause)
 
     def _check_coordinators(self, end: Event) -> None:
         timeline = self.state.timeline
@@ -113,7 +121,9 @@ class UnfinishedWork(RecoveryChecker):
             )
             if (deposed := next(stops, None)) and max(deposed.time_us, load.time_us) <= end.time_us - _GRACE_US:
                 what = f"broker {node} has the groups of {key} loaded. It stopped leading at {seconds(deposed.time_us)}"
-                self.report_unrecovered(RESIGNS, what, load.index, deposed.index, node=node, key=key)
+                self.report_unrecovered(
+                    RESIGNS, what, load.index, deposed.index, node=node, key=key, cause=self._cause(node)
+                )
 
     def _check_rebalances(self, end: Event, heal: Event) -> None:
         timeline = self.state.timeline
@@ -126,7 +136,17 @@ class UnfinishedWork(RecoveryChecker):
             is_late = due[-1].time_us >= (self.state.faults.late_us or 0)
             if len(due) >= _FRUITLESS_GENERATIONS and is_late and not is_assigned:
                 what = f"group {group} has completed {len(due)} joins since the faults, but never got an assignment"
-                self.report_unrecovered(REBALANCE, what, due[0].index, due[-1].index, node=due[-1].node, key=group)
+                first, last, cause = due[0], due[-1], self._cause(None, self.state.metadata.home(OFFSETS_TOPIC, group))
+                self.report_unrecovered(
+                    REBALANCE, what, first.index, last.index, node=last.node, key=group, cause=cause
+                )
+
+    def _cause(self, node: int | None, *partitions: str) -> Cause:
+        """Return why this node, or the cluster for these partitions, cannot do its work."""
+        survivors = Survivors(self.header, self.state)
+        if node in survivors.failed:
+            return Cause(NODE_MISSING, f"Node {node} has failed")
+        return survivors.unavailable(*partitions)
 
 
 def _targets(partitions: Iterable[tuple[str, PartitionMetadata]]) -> set[tuple[str, frozenset[int]]]:

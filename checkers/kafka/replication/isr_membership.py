@@ -28,6 +28,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.metadata_view import PartitionChange
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
@@ -164,7 +165,7 @@ class IsrMembership(BaseChecker):
         """
         leader = partition.leaders.get(event.node)
         epoch = event.leader_epoch
-        if leader is None or leader.epoch != epoch or partition.forked:
+        if leader is None or leader.epoch != epoch:
             return
         if partition.newest is not None and partition.newest.epoch > epoch:
             return
@@ -182,7 +183,9 @@ class IsrMembership(BaseChecker):
             reached = max([log.end, *(fault.end for fault in log.outstanding)])
             if node in leader.isr or node == leader.node or reached >= required or log.deleted:
                 continue
-            if self.is_new(IN_SYNC, partition.name, node, event.index):
+            if partition.fork_at(reached) is not None:
+                self.skip(IN_SYNC, LOST_WITH_LOG)
+            elif self.is_new(IN_SYNC, partition.name, node, event.index):
                 self.report(
                     IN_SYNC,
                     f"Broker {leader.node}, the leader of {partition.key} in epoch {epoch}, proposed replica "

@@ -16,10 +16,11 @@ Exemptions:
 
 - A replica that lost records in a disk fault, until it has fetched them again or has left the ISR. A broker that
   registers again leaves the controller's committed ISR, unless it is the last member.
-- A replica whose deletion was requested, and a forked partition (see `PartitionLedger`).
+- A replica whose deletion was requested.
+- The offsets of a `Fork`. A difference there is an expected loss, and all other offsets are compared.
 - A replica that was reassigned and is still listed by a replaced leader. Its broker has deleted the log, and starts
   with an empty one if the replica is assigned to it again.
-- Records whose loss is already recorded.
+- Records whose loss is already recorded. A replica may keep them only until it follows the leader that lacks them.
 
 The logs are compared when a high watermark or an ISR changes, when a leader starts, and when a log shrinks.
 """
@@ -31,6 +32,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, Cause
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
 from fencepost.checkers.state.shared import SharedState
@@ -179,7 +181,8 @@ class Replication(BaseChecker):
             phase = _MONOTONIC if leads else _STARTED
             self._high_watermarks[key] = _LastHighWatermark(epoch, value, event.index, phase)
             return
-        if last.phase == _MONOTONIC and value < last.value and not partition.forked:
+        if last.phase == _MONOTONIC and value < last.value:
+            fork = partition.fork_at(last.value - 1)
             role = "the leader" if leads else "a follower"
             self.report(
                 MONOTONIC,
@@ -189,13 +192,14 @@ class Replication(BaseChecker):
                 (last.event,),
                 node,
                 partition.key,
+                cause=NO_CAUSE if fork is None else fork.consequence(),
             )
         if last.phase == _APPENDED:
             last.phase = _MONOTONIC
         last.value, last.event = value, event.index
 
     def _matching(self, partition: PartitionLedger, log: ReplicaLog, event: Event) -> None:
-        if log.high_watermark is None or partition.forked:
+        if log.high_watermark is None:
             return
         for other in partition.replicas.values():
             if other is log or other.high_watermark is None or other.agrees_with(log):
@@ -203,11 +207,12 @@ class Replication(BaseChecker):
             end = min(log.high_watermark, other.high_watermark, len(log.entries), len(other.entries))
             if end <= 0 or log.entries[end - 1] is other.entries[end - 1]:
                 continue
-            offset = first_difference(log.entries, other.entries)
+            offset, cause = _difference(partition, log, other, end)
             mine, theirs = log.entries[offset], other.entries[offset]
-            if self._is_settled(partition, (mine, theirs), event):
+            if cause is NO_CAUSE and any(self._keeps_lost(partition, one, offset, event) for one in (log, other)):
+                self.skip(MATCHING, LOST_WITH_LOG)
                 continue
-            if self.is_new(MATCHING, partition, log.node, other.node, mine.epoch):
+            if self.is_new(MATCHING, partition, cause.reason or (log.node, other.node, mine.epoch)):
                 self.report(
                     MATCHING,
                     f"Two replicas of {partition.key} differ below their high watermarks "
@@ -216,6 +221,7 @@ class Replication(BaseChecker):
                     event,
                     node=log.node,
                     key=partition.key,
+                    cause=cause,
                 )
 
     # --- in-sync replicas -----------------------------------------------------------------------------------------
@@ -260,7 +266,7 @@ class Replication(BaseChecker):
             return
         if self._is_exempt(rule, leader, theirs):
             return
-        offset = first_difference(ours.entries, theirs.entries)
+        offset, cause = _difference(partition, ours, theirs, end)
         # A truncated log ends at its last batch, which is before the records that the member had compacted away.
         while theirs.end <= offset < end and theirs.compacted.get(offset) is ours.entries[offset]:
             offset += 1
@@ -268,9 +274,10 @@ class Replication(BaseChecker):
             return
         entry = ours.entries[offset]
         held = theirs.entries[offset] if offset < theirs.end else None
-        if self._is_settled(partition, (entry,) if held is None else (entry, held), event):
+        if cause is NO_CAUSE and not self.state.ledger.is_required(partition, entry, event):
+            self.skip(rule, LOST_WITH_LOG)
             return
-        if not self.is_new(rule, partition, leader.node, member, leader.epoch):
+        if not self.is_new(rule, partition, cause.reason or (leader.node, member, leader.epoch)):
             return
         isr = "the leader's ISR" if rule == WEAK else "the controller's committed ISR"
         difference = f"its log ends at offset {theirs.end}" if held is None else f"it has {held}"
@@ -283,6 +290,7 @@ class Replication(BaseChecker):
             (leader.event,),
             leader.node,
             partition.key,
+            cause=cause,
         )
 
     def _is_replaced(self, partition: PartitionLedger, leader: LeaderView) -> bool:
@@ -309,12 +317,16 @@ class Replication(BaseChecker):
         if not incomplete or self.state.ledger.is_unsettled(partition):
             return
         for node in incomplete:
+            log = partition.replica(node)
             missing = [
                 entry
-                for entry in partition.missing(partition.replica(node))
-                if self.state.ledger.is_required(partition, entry, event)
+                for entry in partition.missing(log)
+                if partition.fork_behind(entry, log.entries) is None
+                and self.state.ledger.is_required(partition, entry, event)
             ]
-            if missing and self.is_new(CANDIDATES, partition, node, -1, missing[0].offset):
+            if not missing:
+                self.skip(CANDIDATES, LOST_WITH_LOG)
+            elif self.is_new(CANDIDATES, partition, node, -1, missing[0].offset):
                 self._report_candidate(partition, node, missing, event)
 
     def _report_candidate(self, partition: PartitionLedger, node: int, missing: list[LogEntry], event: Event) -> None:
@@ -341,9 +353,23 @@ class Replication(BaseChecker):
             and not self.state.ledger.is_exempt(partition, log)
         )
 
-    def _is_settled(self, partition: PartitionLedger, entries: tuple[LogEntry, ...], event: Event) -> bool:
-        """Whether the loss of one of the differing entries is already recorded, or is expected."""
-        return any(not self.state.ledger.is_required(partition, entry, event) for entry in entries)
+    def _keeps_lost(self, partition: PartitionLedger, log: ReplicaLog, offset: int, event: Event) -> bool:
+        """Whether a log has a lost record at this offset, and nothing yet from the leader that started without it."""
+        if self.state.ledger.is_required(partition, log.entries[offset], event):
+            return False
+        loss = partition.loss_of(log.entries[offset])
+        return loss is None or log.entries[-1].epoch < loss.start.epoch + loss.start.resumed
+
+
+def _difference(partition: PartitionLedger, one: ReplicaLog, other: ReplicaLog, end: int) -> tuple[int, Cause]:
+    """Return the first offset at which two logs differ. It has a cause if forks explain all below `end`."""
+    first = first_difference(one.entries, other.entries)
+    fork = partition.fork_at(first)
+    if fork is None:
+        return first, NO_CAUSE
+    unexplained = (entry.offset for entry in one.entries[first:end] if not partition.fork_behind(entry, other.entries))
+    offset = next(unexplained, None)
+    return (first, fork.consequence()) if offset is None else (offset, NO_CAUSE)
 
 
 def _behind(partition: PartitionLedger, leader: LeaderView, members: Sequence[int]) -> Sequence[int]:

@@ -38,6 +38,7 @@ class Disruptions(BaseChecker):
 
     name = "disruptions"
     rules = (NEEDLESS,)
+    needs = frozenset({"metadata-applied"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)

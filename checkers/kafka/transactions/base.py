@@ -1,6 +1,6 @@
 """The base class of the checkers of transactions, and the rules that several of them report."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from typing import Any
 
 from fencepost.checkers.core.observations import NEVER, has_transactions, setting_that_permits_loss
@@ -63,21 +63,16 @@ class TransactionChecker(BaseChecker):
         """Whether the history is that of a real cluster."""
         return self.header.get("target") == "kafka"
 
-    def cause_of(
-        self,
-        *transactions: Transaction,
-        shared: Collection[str] = (),
-        offset: tuple[str, int] | None = None,
-        shown_by: Event | None = None,
-    ) -> Cause:
-        """Return the cause of a finding about these transactions. `Subject` explains the other arguments."""
-        subject = subject_of(self.state, *transactions)
-        places = [*subject.places, *(() if offset is None else (offset[0],))]
-        return cause_for(self.header, self.state, Subject(places, subject.ids, shared, offset, _index(shown_by)))
+    def cause_of(self, *transactions: Transaction, shown_by: Event | None = None, **more: Any) -> Cause:
+        """Return the cause of a finding about these transactions. more: other fields of `Subject`."""
+        subject = subject_of(self.state, *transactions)._replace(shown_by=_index(shown_by), **more)
+        return cause_for(self.header, self.state, subject)
 
-    def cause_in(self, partitions: Iterable[str], ids: Iterable[str], shown_by: Event | None = None) -> Cause:
+    def cause_in(
+        self, partitions: Iterable[str], ids: Iterable[str], since: Event, shown_by: Event | None = None
+    ) -> Cause:
         """Return the cause of a finding about these transactional ids in these partitions (or whole topics)."""
-        subject = Subject(list(partitions), dict.fromkeys(ids, NEVER), shown_by=_index(shown_by))
+        subject = Subject(list(partitions), dict.fromkeys(ids, NEVER), shown_by=_index(shown_by), since=since.index)
         return cause_for(self.header, self.state, subject)
 
 
@@ -89,19 +84,19 @@ def subject_of(state: SharedState, *transactions: Transaction) -> Subject:
     ids: dict[str, int] = {}
     for each in transactions:
         ids[each.id] = max(ids.get(each.id, 0), over_by(state, each))
-    return Subject(places, ids)
+    return Subject(places, ids, since=min((each.invocation.index for each in transactions), default=0))
 
 
 def cause_for(header: dict[str, Any], state: SharedState, subject: Subject) -> Cause:
     """A transaction is only as durable as each log that it is written to, including its coordinator's."""
     is_real = header.get("target") == "kafka"
     loss = _real_loss(header, state, subject) if is_real else loss_behind(state, subject)
-    return loss or known_flaw(state, list(subject.ids), is_real) or NO_CAUSE
+    return loss or known_flaw(state, subject, is_real) or NO_CAUSE
 
 
 def _real_loss(header: dict[str, Any], state: SharedState, subject: Subject) -> Cause | None:
     """A real cluster does not show which records an unclean election took."""
-    involved = {*subject.places, *subject.shared, *([TRANSACTIONS_TOPIC] if subject.ids else ())}
+    involved = {*subject.partitions, *([TRANSACTIONS_TOPIC] if subject.ids else ())}
     for key, asked in state.transactions.unclean.items():
         if asked.index < subject.shown_by and (key in involved or key.rpartition("-")[0] in involved):
             return Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))

@@ -19,8 +19,8 @@ from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.transactions import Call, FinalReadCommitted, Read, Transaction
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAIL, Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.event import FAIL, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 EXACTLY_ONCE = Rule(
     "ExactlyOnceTransform",
@@ -87,7 +87,7 @@ class ExactlyOnce(TransactionChecker):
                     others[0].read.event,
                     (*first.writer.events, *others[0].writer.events),
                     key=partition,
-                    cause=self._cause(group, partition, first.writer, others[0].writer, shown_by=both_read),
+                    cause=self._cause(group, partition, offset, first.writer, others[0].writer, shown_by=both_read),
                 )
         self._check_aborted_inputs(group, outputs)
         final = self.state.transactions.final_offsets.get(group)
@@ -98,11 +98,12 @@ class ExactlyOnce(TransactionChecker):
             self._untested(f"the offsets and the outputs of group {group} were not all read after its last transaction")
         return len(outputs)
 
-    def _cause(self, group: str, partition: str, *writers: Transaction, shown_by: Event | None = None) -> Cause:
-        """Any loss in the input, or of the group's offsets or generation, can move the position of a worker."""
-        count = sum(name.startswith(OFFSETS_TOPIC) for name in self.state.metadata.partitions)
-        home = f"{OFFSETS_TOPIC}-{group_partition(group, count)}" if count else OFFSETS_TOPIC
-        return self.cause_of(*writers, shared=(partition, home), shown_by=shown_by)
+    def _cause(
+        self, group: str, partition: str, offset: int, *writers: Transaction, shown_by: Event | None = None
+    ) -> Cause:
+        """A worker's position moves if the input loses this offset or a later one, or the group loses its records."""
+        home = self.state.metadata.home(OFFSETS_TOPIC, group)
+        return self.cause_of(*writers, shared=(home,), position=(partition, offset), shown_by=shown_by)
 
     def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call[ev.FinalOffsets]) -> bool:
         """Whether the final reads show all outputs of the group, and began after its last transaction."""
@@ -127,7 +128,10 @@ class ExactlyOnce(TransactionChecker):
         ahead = [
             (offset, found[0]) for (key, offset), found in outputs.items() if key == partition and offset >= committed
         ]
-        for offset, output in ahead[:1]:
+        for offset, output in ahead:
+            cause = self._cause(group, partition, offset, output.writer)
+            if not self.is_new("ahead", group, partition, cause.reason):
+                continue
             self.report(
                 EXACTLY_ONCE,
                 f"The {output.writer} committed the output {output.record} for offset {offset} of "
@@ -136,7 +140,7 @@ class ExactlyOnce(TransactionChecker):
                 final.completion,
                 output.writer.events,
                 key=partition,
-                cause=self._cause(group, partition, output.writer),
+                cause=cause,
             )
         inputs: FinalReadCommitted | None = self.state.transactions.final_reads.get(partition)
         if inputs is None:
@@ -148,17 +152,20 @@ class ExactlyOnce(TransactionChecker):
             for record, offset in inputs.offsets.items()
             if offset < committed and (partition, offset) not in outputs
         ]
-        for offset, record in skipped[:1]:
-            passing = [each for each in transactions if each.completion.offsets.get(partition, 0) > offset]
+        for offset, record in skipped:
+            passing = _passing(transactions, partition, offset)
             writer = self.state.transactions.writers.get(record)
+            cause = self._cause(group, partition, offset, *passing, *filter(None, [writer]))
+            if not self.is_new("skipped", group, partition, cause.reason):
+                continue
             self.report(
                 EXACTLY_ONCE,
                 f"The final offset of group {group} for {partition} is {committed}, but {record} at "
                 f"offset {offset} has no committed output" + (f", like {len(skipped) - 1} more" if skipped[1:] else ""),
                 final.completion,
-                [index for each in passing[:3] for index in each.events],
+                [index for each in passing for index in each.events],
                 key=partition,
-                cause=self._cause(group, partition, *passing, *(() if writer is None else (writer,))),
+                cause=cause,
             )
 
     def _check_aborted_inputs(self, group: str, outputs: dict[tuple[str, int], list[_Output]]) -> None:
@@ -179,3 +186,10 @@ class ExactlyOnce(TransactionChecker):
                     cause=Cause(causes.READ_UNCOMMITTED),
                 )
                 return
+
+
+def _passing(transactions: list[Transaction], partition: str, offset: int) -> list[Transaction]:
+    """Return the transactions that sent a later offset, up to the first one that is known to have committed."""
+    passing = [each for each in transactions if each.completion.offsets.get(partition, 0) > offset]
+    end = next((place for place, each in enumerate(passing) if each.completion.type == OK), len(passing))
+    return passing[: end + 1]

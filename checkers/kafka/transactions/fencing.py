@@ -57,5 +57,5 @@ class ReplacedProducers(TransactionChecker):
             f"But that producer's transaction was still open at {seconds(transaction.ending_us)}, and committed",
             transaction.completion,
             (transaction.invocation.index, successor.completion.index),
-            cause=self.cause_of(transaction),
+            cause=self.cause_of(transaction, since=min(transaction.invocation, successor.invocation).index),
         )

@@ -57,11 +57,11 @@ class Markers(TransactionChecker):
         #: (transactional id, offsets) -> the last record of each commit of these offsets
         self._offsets: dict[tuple[str, str], list[Appended]] = {}
 
-    def _cause(self, *written: Appended) -> Cause:
-        ids = self.state.transaction_logs.ids
-        return self.cause_in(
-            [each.partition.key for each in written], [ids.get(each.producer_id, "") for each in written]
-        )
+    def _cause(self, appended: Appended) -> Cause:
+        """A finding about an append rests on the producer's open records before it, or else on its last marker."""
+        first = next(iter(appended.open_records()), appended.previous or appended)
+        key = self.state.transaction_logs.ids.get(appended.producer_id, "")
+        return self.cause_in([appended.partition.key], [key], first.event)
 
     # --- appends --------------------------------------------------------------------------------------------------
 
@@ -167,7 +167,7 @@ class Markers(TransactionChecker):
                 f"{words}, but the state before it is {decision.name}",
                 event,
                 (decision.event.index,),
-                cause=self.cause_in((), [key]),
+                cause=self.cause_in((), [key], decision.event),
             )
             return
         marked = {
@@ -187,7 +187,7 @@ class Markers(TransactionChecker):
                     f"{words}, but {partition} had not replicated its marker",
                     event,
                     (decision.event.index,),
-                    cause=self.cause_in([partition], [key]),
+                    cause=self.cause_in([partition], [key], decision.event),
                 )
 
     @handles()

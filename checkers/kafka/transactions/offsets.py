@@ -140,7 +140,8 @@ class TransactionalOffsets(TransactionChecker):
     def _report(self, words: str, commit: _Commit, event: Event) -> None:
         record = commit.record
         assert record is not None
-        cause = self.cause_in([record.partition.key], [self.state.transaction_logs.ids.get(record.producer_id, "")])
+        owner = self.state.transaction_logs.ids.get(record.producer_id, "")
+        cause = self.cause_in([record.partition.key], [owner], record.event)
         self.report(
             STABLE, words, event, (commit.event.index, *(each.event.index for each in record.ended_by)), cause=cause
         )

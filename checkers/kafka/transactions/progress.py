@@ -22,13 +22,14 @@ from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, TransactionChecker
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
-from fencepost.checkers.state.metadata_view import topic_of
+from fencepost.checkers.state.metadata_view import key_of, topic_of
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.transactions import FinalReadCommitted, Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INFO, INVOKE, OK, Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.plurals import count
 
 #: Errors that the application or its group caused, not the transaction's coordinator or partitions.
@@ -78,25 +79,23 @@ class AfterFaults(TransactionChecker):
         """Whether a simulated transaction sent to a partition that does not exist, or may have been deleted."""
         ledger = self.state.ledger
         sends = event.sends if isinstance(event, ev.Txn) else ()
-        return any(key not in ledger.named or ledger.requests.deletions(topic_of(key)) for key, _, _ in sends)
+        known = {*ledger.named, *map(key_of, self.state.metadata.partitions)}
+        return any(key not in known or ledger.requests.deletions(topic_of(key)) for key, _, _ in sends)
+
+    def why_stuck(self, ids: list[str], places: list[str], since: Event, until: Event | None = None) -> Cause:
+        """Return the loss or the failed nodes that keep these ids from using their coordinators or these partitions."""
+        cause, survivors = self.cause_in(places, ids, since, until), Survivors(self.header, self.state)
+        if cause.reason is None and self.is_real and survivors.failed:  # its history does not show the replicas
+            return Cause(causes.NODE_MISSING, f"The nodes {sorted(survivors.failed)} have failed permanently")
+        missing = first_expected([survivors.unavailable(*places), *map(survivors.stuck_transaction, ids)])
+        return missing if cause.reason is None and missing.reason else cause
 
     def report_stuck(self, rule: Rule, message: str, event: Event, others: list[int], key: str, cause: Cause) -> None:
-        """Report a lack of progress. It is expected if a node that a permanent fault removed may be needed."""
-        requests = self.state.timeline.all(ev.UnregisterBroker)
-        missing = self.state.faults.failed.union(int(one.key) for one in requests if one.type in (OK, INFO))
-        if missing and cause.reason is None and self._needs_missing_nodes(missing):
-            cause = Cause(causes.NODE_MISSING, f"The nodes {sorted(missing)} have failed permanently")
+        """Report a lack of progress, unless a problem of the real run may be the reason."""
         if self.is_real and not is_recovery_checked(self.header):
             self.gap(message)
         else:
             self.report(rule, message, event, others, key=key, cause=cause)
-
-    def _needs_missing_nodes(self, missing: frozenset[int]) -> bool:
-        """Whether a broker is missing, or so many voters or ZooKeeper servers that the metadata may be stuck."""
-        quorums = self.state.voters.in_force, self.header.get("zookeepers")
-        gone = missing.union(self.state.voters.lost)
-        is_stuck = any(quorum and 2 * len(gone.intersection(quorum)) >= len(quorum) for quorum in quorums)
-        return self.is_real or is_stuck or not missing.isdisjoint(self.header.get("brokers") or ())
 
 
 class TransactionProgress(AfterFaults):
@@ -111,7 +110,7 @@ class TransactionProgress(AfterFaults):
         super().__init__(header, state)
         self._late: dict[int | None, Event] = {}
         #: transactional id -> its late failures since its last late commit. `_committed` has the ids with one.
-        self._failures: dict[str, list[tuple[Event, Event]]] = {}
+        self._failures: dict[str, list[tuple[Event, ev.TransactionalOperation]]] = {}
         self._committed: set[str] = set()
 
     @handles()
@@ -146,20 +145,15 @@ class TransactionProgress(AfterFaults):
                 self._check_hanging(partition, final, heal)
         return super().finish() if self._committed or self._failures or finals else self.not_applicable()
 
-    def _is_stuck(self, key: str, failures: list[tuple[Event, Event]], heal: ev.Heal) -> bool:
+    def _is_stuck(self, key: str, failures: list[tuple[Event, ev.TransactionalOperation]], heal: ev.Heal) -> bool:
         last = failures[-1][1]
         if self.is_real:
             return key not in self._committed and last.time_us >= heal.time_us + heal.quiet_us
         return len(failures) >= _ATTEMPTS or last.error == "TIMED_OUT"
 
-    def _report_id(self, key: str, failures: list[tuple[Event, Event]], heal: Event) -> None:
+    def _report_id(self, key: str, failures: list[tuple[Event, ev.TransactionalOperation]], heal: Event) -> None:
         last = failures[-1][1]
-        partitions = [
-            each
-            for transaction in self.state.transactions.all
-            if transaction.id == key
-            for each in (*transaction.partitions, *([OFFSETS_TOPIC] * bool(transaction.completion.offsets)))
-        ]
+        partitions = [each for _, failure in failures for each in self.state.needed_by(failure)]
         replicas = int((self.header.get("properties") or {}).get(_REPLICAS, 1))
         is_too_many = replicas > len(self.header.get("brokers") or range(replicas))
         why = f". {TRANSACTIONS_TOPIC} cannot be created, because {_REPLICAS}={replicas} needs more brokers"
@@ -169,7 +163,9 @@ class TransactionProgress(AfterFaults):
             f"{'transaction' if last.f == 'txn' else 'initTransactions'} ended with {last.error}"
         )
         message += why if is_too_many else ""
-        self.report_stuck(ENDS, message, last, [failures[-1][0].index], key, self.cause_in(partitions, [key]))
+        self.report_stuck(
+            ENDS, message, last, [failures[-1][0].index], key, self.why_stuck([key], partitions, failures[0][0])
+        )
 
     def _check_hanging(self, partition: str, final: FinalReadCommitted, heal: Event) -> None:
         """A transaction may stay open until its timeout, unless a successor was initialised before the read."""
@@ -197,7 +193,8 @@ class TransactionProgress(AfterFaults):
             f"the high watermark was {final.end}.{owner}"
         )
         shown, ids = list(candidates[0].events if candidates else ()), [each.id for each in candidates or writers]
-        self.report_stuck(HANGING, message, read.completion, shown, partition, self.cause_in([partition], ids))
+        since = min([read.invocation, *(each.invocation for each in candidates)])
+        self.report_stuck(HANGING, message, read.completion, shown, partition, self.why_stuck(ids, [partition], since))
 
 
 def _senders(transactions: list[Transaction], partition: str, offset: int | None) -> list[Transaction]:

@@ -22,10 +22,12 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK
+from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.plurals import count
 
 ABORTED = Rule(
@@ -49,14 +51,9 @@ class TransactionReads(TransactionChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._has_permanent_faults = False
         self._has_tried_final_reads = False
         #: The records of committed transactions that no final read covers.
         self._unchecked: list[str] = []
-
-    @handles()
-    def _on_heal(self, event: ev.Heal) -> None:
-        self._has_permanent_faults = bool(event.outside)
 
     @handles()
     def _on_final_read(self, event: ev.FinalRead) -> None:
@@ -84,10 +81,14 @@ class TransactionReads(TransactionChecker):
             return super().finish()
         missing = "nothing was read at read_committed" if has_committed else "no transaction with records committed"
         reason = f"{missing}, so the rules of transactions were not tested"
-        if self.is_real or (self._has_tried_final_reads and not self._has_permanent_faults):
+        partitions = [key for each in history.all for key in self.state.needed_by(each.completion)]
+        lacking = Survivors(self.header, self.state).unavailable(TRANSACTIONS_TOPIC, *partitions).reason
+        if self.is_real or (self._has_tried_final_reads and lacking is None):
             self.gap(reason)
-        else:
-            self.notes.append(reason)
+            return self.not_applicable()
+        self.notes.append(reason)
+        if lacking is not None:
+            self.skip(ATOMICITY, lacking)
         return self.not_applicable()
 
     def _check_uncommitted(self, visible: dict[str, Read]) -> None:

@@ -7,6 +7,8 @@ Examples of violations:
 - TxnEventuallyEnds: an id stays in PrepareCommit long after the heal.
 - NoSpuriousFatalError: a coordinator aborts a transaction before its timeout, or expires an id early. Or a producer
   gets PRODUCER_FENCED, although it has no rival and did not time out. Or a transaction fails before any fault.
+
+In protocol version 1, a transaction may have to abort while a deposed coordinator still answers verifications.
 """
 
 from itertools import pairwise
@@ -26,6 +28,7 @@ from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
+from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 
 SPURIOUS = Rule(
     "NoSpuriousFatalError",
@@ -85,7 +88,7 @@ class TransactionTimeouts(AfterFaults):
             words = f"{words} after only {seconds(waited_us)}; the limit is {seconds(limit_us)}"
         else:
             return
-        self.report(SPURIOUS, words, state.event, (since.event.index,), cause=self.cause_in((), [key]))
+        self.report(SPURIOUS, words, state.event, (since.event.index,), cause=self.cause_in((), [key], since.event))
 
     @handles(*COMPLETIONS)
     def _check_error(self, event: ev.Txn) -> None:
@@ -99,13 +102,34 @@ class TransactionTimeouts(AfterFaults):
             return
         if self._has_reason(transaction) or self.lacks_topic(event):
             return
+        if event.error == "TRANSACTION_ABORTABLE" and not event.fatal and self._may_be_misverified(transaction):
+            return
         self._disturbed.add(producer)
+        # The producer's epoch is as old as its last success.
+        earlier = self.state.timeline.earlier(event.index, ev.Txn, ev.InitTransactions, key=event.key)
+        since = next((one.index for one in earlier if one.type == OK and one.producer == producer), 0)
         kind = "the fatal error" if transaction.completion.fatal else "the error"
         message = (
             f"The {transaction} ended with {kind} {event.error} at {seconds(event.time_us)}. Its producer had no "
             f"rival, did not time out and had not expired{'' if is_state_error else ', and there had been no fault'}"
         )
-        self.report(SPURIOUS, message, event, transaction.events, cause=self.cause_of(transaction))
+        self.report(SPURIOUS, message, event, transaction.events, cause=self.cause_of(transaction, since=since))
+
+    def _may_be_misverified(self, transaction: Transaction) -> bool:
+        """Whether a deposed coordinator still had the id loaded during a transaction of protocol version 1.
+
+        A partition's leader with stale metadata asks that coordinator whether the partition is in the transaction. The
+        coordinator answers from its memory, which lacks what its successor has added.
+        """
+        timeline, home = self.state.timeline, self.state.metadata.home(TRANSACTIONS_TOPIC, transaction.id)
+        loads = timeline.all(ev.TxnCoordinatorLoaded, key=home)
+        newest = max((load.coordinator_epoch for load in loads), default=0)
+        for load in loads if transaction.version == 1 else ():
+            unload = timeline.following(load, ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded, key=home)
+            ends = filter(None, (unload, timeline.following(load, ev.NodeStopped)))
+            if load.coordinator_epoch < newest and all(end.index > transaction.invocation.index for end in ends):
+                return True
+        return False
 
     def _has_reason(self, transaction: Transaction) -> bool:
         """Whether a rival, a timeout or an expiry may have taken the id from the transaction's producer."""
@@ -152,7 +176,8 @@ class TransactionTimeouts(AfterFaults):
                 f"{seconds(timeout_us)}, but was still open at {seconds(event.time_us)}. Broker {event.node} was "
                 f"healthy, and checks timeouts every {seconds(interval_us)}"
             )
-            self.report(HANGING, message, event, (first.event.index,), cause=self.cause_in((), [event.key]))
+            cause = self.cause_in((), [event.key], first.event)
+            self.report(HANGING, message, event, (first.event.index,), cause=cause)
 
     def _is_in_memory(self, state: State) -> bool:
         """Whether the state's append cannot have failed. A failed one stays in the log, but not in memory."""
@@ -198,7 +223,8 @@ class TransactionTimeouts(AfterFaults):
                 f"The transaction of {key} was in the state {state.name} from {seconds(state.event.time_us)} to "
                 f"{seconds(until.time_us)}, although {what}, and the faults had ended at {seconds(heal.time_us)}"
             )
-            self.report_stuck(rule, message, until, [state.event.index], key, self.cause_in(involved, [key], until))
+            cause = self.why_stuck([key], involved, state.event, until)
+            self.report_stuck(rule, message, until, [state.event.index], key, cause)
 
     def _check_known(self, record: Appended) -> None:
         logs, removed, partition = self.state.transaction_logs, self.state.metadata.removed, record.partition
@@ -214,7 +240,8 @@ class TransactionTimeouts(AfterFaults):
             f"{first.entry.offset}: its coordinator {known}, so no marker will end it"
         )
         end, shown = self.state.faults.end or record.event, [one.event.index for one in (first, state) if one]
-        self.report(HANGING, message, end, shown, key=partition.key, cause=self.cause_in([partition.key], [key]))
+        cause = self.cause_in([partition.key], [key], first.event)
+        self.report(HANGING, message, end, shown, key=partition.key, cause=cause)
 
 
 def _first_ongoing(state: State) -> State:

@@ -11,6 +11,7 @@ from itertools import chain, pairwise
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, PREPARED, TransactionLogs
+from fencepost.checkers.state.transaction_losses import Subject
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -19,12 +20,13 @@ _FLAW = "KAFKA-17754, a known flaw of transaction protocol version 1"
 _REMEDY = "Version 2 (KIP-890) fixes it; that needs brokers and clients of Kafka 4.0 or later"
 
 
-def known_flaw(state: SharedState, ids: Sequence[str], is_real: bool) -> Cause | None:
-    """Return the flaw as a cause if it can explain a finding about these transactional ids.
+def known_flaw(state: SharedState, subject: Subject, is_real: bool) -> Cause | None:
+    """Return the flaw as a cause if it can explain a finding about this subject.
 
-    A simulated run shows the delayed request. A real run shows only that a producer used one epoch twice.
+    A simulated run shows the delayed request, which must have acted on what the finding rests on. A real run
+    shows only that a producer used one epoch twice.
     """
-    old = [each for each in state.transactions.all if each.id in ids and each.version == 1]
+    old = [each for each in state.transactions.all if each.id in subject.ids and each.version == 1]
     if is_real:
         producers = [each.completion.producer for each in old]
         is_reused = len(set(producers)) < len(producers)
@@ -33,7 +35,9 @@ def known_flaw(state: SharedState, ids: Sequence[str], is_real: bool) -> Cause |
     for late, what in chain(
         _late_ends(logs, old), _late_appends(logs, old, state.transactions.writers), _late_offsets(logs, old)
     ):
-        return Cause(explanation=f"This is {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}", events=(late.index,))
+        if subject.since <= late.index < min(subject.shown_by, max(subject.ids.values())):
+            words = f"This is {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}"
+            return Cause(explanation=words, events=(late.index,))
     return None
 
 

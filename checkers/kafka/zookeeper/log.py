@@ -113,7 +113,9 @@ class ZooKeeperLog(BaseChecker):
         self._last_applied: dict[int, tuple[int, int]] = {}
         #: zxid -> (index of the event that showed it to be committed, a description of that event)
         self._committed: dict[int, tuple[int, str]] = {}
-        self._wiped: dict[int, int] = {}
+        #: (the index of a wipe that left too few copies, the newest epoch that any server had accepted by then)
+        self._wiped: list[tuple[int, int]] = []
+        self._accepted_epoch = 0
 
     @property
     def is_applicable(self) -> bool:
@@ -147,6 +149,7 @@ class ZooKeeperLog(BaseChecker):
                 (before[1],),
             )
         self._epochs[node] = (now, event.index)
+        self._accepted_epoch = max(self._accepted_epoch, *now)
         if event.state != "looking":
             self._established[node] = (now[0], event.index)
             self._on_established(event, event.leader or 0, now[0])
@@ -158,7 +161,7 @@ class ZooKeeperLog(BaseChecker):
                 f"At {seconds(event.time_us)} server {event.node} named {leader} as the leader of epoch {epoch}, "
                 f"which server {first[0]} leads (event {first[1]}). An epoch must have at most one leader."
             )
-            self._report_with_cause(ONE_LEADER, message, event, (first[1],))
+            self._report_with_cause(ONE_LEADER, epoch, message, event, (first[1],))
         elif event.state == "leading":
             self._on_leading(event, event.node, epoch)
 
@@ -190,13 +193,13 @@ class ZooKeeperLog(BaseChecker):
                 f"At {seconds(event.time_us)} server {node} logged a transaction ({kind}) as zxid {zxid:#x}. A "
                 f"different transaction was logged with that zxid before (event {known[2]})."
             )
-            self._report_with_cause(LOG_MATCHING, message, event, (known[2],))
+            self._report_with_cause(LOG_MATCHING, zxid >> 32, message, event, (known[2],))
         elif before is not None and known[1] is not None and before != known[1]:
             message = (
                 f"At {seconds(event.time_us)} server {node} logged zxid {zxid:#x} after {before:#x}, but in another "
                 f"log it follows {known[1]:#x} (event {known[2]}). All logs must have the same order."
             )
-            self._report_with_cause(LOG_MATCHING, message, event, (known[2],))
+            self._report_with_cause(LOG_MATCHING, zxid >> 32, message, event, (known[2],))
         elif known[1] is None:
             self._logged[zxid] = (digest, before, event.index)
 
@@ -212,7 +215,7 @@ class ZooKeeperLog(BaseChecker):
         node = event.node
         if event.key == LOG_FILE:
             if event.wiped:
-                self._note_forgotten(event, node, self._others_with_end_of(node))
+                self._note_forgotten(event, self._others_with_end_of(node))
             if event.wiped and not event.from_offset:
                 self._logs[node] = _Log()
             else:
@@ -224,7 +227,7 @@ class ZooKeeperLog(BaseChecker):
             self._established.pop(node, None)
             if known is not None:
                 others = [epochs for epochs, _ in self._epochs.values() if epochs[1] >= known[0][1]]
-                self._note_forgotten(event, node, len(others))
+                self._note_forgotten(event, len(others))
 
     def _check_kept(self, event: Event, node: int, kept: int) -> None:
         """Check an epoch file after a power loss. The log cannot restore an epoch in which nothing was logged."""
@@ -238,10 +241,10 @@ class ZooKeeperLog(BaseChecker):
                 (index,),
             )
 
-    def _note_forgotten(self, event: Event, node: int, others: int) -> None:
+    def _note_forgotten(self, event: Event, others: int) -> None:
         """Record a wiped disk if too few servers still have its content. others: the number that have it."""
         if majority_can_forget(others, len(self.header["zookeepers"])):
-            self._wiped[node] = event.index
+            self._wiped.append((event.index, max(self._accepted_epoch, self._newest_epoch)))
 
     def _others_with_end_of(self, node: int) -> int:
         """Count the other servers that have the last transaction of this server's log, and so all of it."""
@@ -290,27 +293,31 @@ class ZooKeeperLog(BaseChecker):
                 f"when it became leader of epoch {self._newest_epoch} (event {index}). Every later leader must have "
                 "all committed transactions."
             )
-            self._report_with_cause(DURABLE, message, event, (index,))
+            self._report_with_cause(DURABLE, zxid >> 32, message, event, (index,))
         self._committed[zxid] = (event.index, f"server {node} had applied it")
 
     def _on_leading(self, event: Event, node: int, epoch: int) -> None:
         log = self._log(node)
         held = dict(log.entries)
-        for zxid, (index, words) in self._committed.items():
-            if zxid > log.base_zxid and zxid not in held and zxid >> 32 < epoch:
-                message = (
-                    f"At {seconds(event.time_us)} server {node} became leader of epoch {epoch} with a log that ends "
-                    f"at zxid {log.last_zxid():#x} and lacks {zxid:#x}, although {words} (event {index}). Every later "
-                    "leader must have all committed transactions."
-                )
-                self._report_with_cause(DURABLE, message, event, (index,))
-                break
+        lacking = [zxid for zxid in self._committed if zxid > log.base_zxid and zxid not in held and zxid >> 32 < epoch]
+        # The first transaction that a wipe explains must not hide the first one that none explains.
+        for zxid in {self._cause(zxid >> 32).reason: zxid for zxid in reversed(lacking)}.values():
+            index, words = self._committed[zxid]
+            message = (
+                f"At {seconds(event.time_us)} server {node} became leader of epoch {epoch} with a log that ends "
+                f"at zxid {log.last_zxid():#x} and lacks {zxid:#x}, although {words} (event {index}). Every later "
+                "leader must have all committed transactions."
+            )
+            self._report_with_cause(DURABLE, zxid >> 32, message, event, (index,))
         for zxid in held:
             if zxid not in self._committed:
                 self._committed[zxid] = (event.index, f"server {node} had it when it became leader of epoch {epoch}")
         self._newest_epoch = max(self._newest_epoch, epoch)
 
-    def _report_with_cause(self, rule: Rule, message: str, event: Event, others: tuple[int, ...]) -> None:
-        """Report a finding. Its cause is the wiped disks, if they have left too few copies."""
-        cause = Cause(causes.WIPED_DISK, events=tuple(self._wiped.values())) if self._wiped else NO_CAUSE
-        self.report(rule, message, event, others, cause=cause)
+    def _cause(self, epoch: int) -> Cause:
+        """A wipe that left too few copies explains findings about the epochs that existed then, and no later ones."""
+        wipes = tuple(index for index, newest in self._wiped if epoch <= newest)
+        return Cause(causes.WIPED_DISK, events=wipes) if wipes else NO_CAUSE
+
+    def _report_with_cause(self, rule: Rule, epoch: int, message: str, event: Event, others: tuple[int, ...]) -> None:
+        self.report(rule, message, event, others, cause=self._cause(epoch))

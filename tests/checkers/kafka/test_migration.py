@@ -224,22 +224,16 @@ def test_the_migration_completes(history: MigrationHistory, next_step: str | Non
     assert history.rules() == rules
 
 
-def test_a_node_that_is_down_explains_an_incomplete_migration(history: MigrationHistory) -> None:
+@pytest.mark.parametrize(("outside", "rules"), [([1], []), ([], ["MigrationEventuallyCompletes"])])
+def test_only_a_permanent_fault_explains_an_incomplete_migration(history: MigrationHistory, outside, rules) -> None:
     history.observe("node-stopped", 1, {"how": "kill"})
+    history.recorder.fault(history.time_us, "heal", None, {"outside": outside})
     history.end("hybrid")
-    assert history.rules() == []
-
-
-@pytest.mark.parametrize(("next_step", "rules"), [(None, []), ("zookeeper", ["RollBackEventuallyCompletes"])])
-def test_the_rollback_completes(history: MigrationHistory, next_step: str | None, rules: list[str]) -> None:
-    """Stopped controllers do not explain an incomplete rollback. A stopped broker would."""
-    history.observe("node-stopped", 101, {"how": "kill"})
-    history.end(next_step, rolls_back=True)
     assert history.rules() == rules
 
 
 def test_a_broker_that_is_down_explains_an_incomplete_rollback(history: MigrationHistory) -> None:
-    history.observe("node-stopped", 1, {"how": "kill"})
+    history.recorder.fault(history.time_us, "heal", None, {"outside": [1]})
     history.end("zookeeper", rolls_back=True)
     assert history.rules() == []
 

@@ -140,7 +140,7 @@ def test_a_leader_that_resumes_its_epoch_without_its_tail_forks_the_partition() 
     history = committed()
     resume_unseen(history, 2)
     assert history.rules() == {}
-    assert history.reasons() == ["unseen-bounce"]
+    assert set(history.reasons()) == {"unseen-bounce"}
 
 
 def test_a_fork_that_the_controller_could_have_known_of_is_found() -> None:

@@ -34,7 +34,7 @@ def decide(history: PartitionHistory, allowed: bool) -> None:
         (DENIED, KEY, lambda history: decide(history, False), False),
         (UNKNOWN, KEY, recover, True),
         (UNKNOWN, KEY, lambda history: None, False),
-        (UNKNOWN, KEY, lambda history: recover(history, (3,)), False),
+        (UNKNOWN, KEY, lambda history: recover(history, (3,)), True),
         (UNKNOWN, f"{TOPIC}-1", recover, False),
         (UNKNOWN, KEY, lambda history: (history.asks("delete-topic", TOPIC, {}, INFO, {}), recover(history)), False),
         (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, OK, WRITE), True),

@@ -137,6 +137,14 @@ def test_the_rules_of_clients_need_only_their_history(run):
     assert broken_rules(header, events, Delivery) == ["NoRecordAfterRevocation"]
 
 
+def test_the_worker_of_a_pipeline_may_own_what_no_other_consumer_owns():
+    worker = {**member(1, 1, "txn"), "key": "t", "output": "orders"}
+    run = group_run({}, worker, member(4, 0, "subscribe", protocol="consumer"))
+    assert broken_rules(run.header, run.recorder.events, Convergence) == []
+    without_worker = [one for one in run.recorder.events if one.f != "txn"]
+    assert broken_rules(run.header, without_worker, Convergence) == ["GroupEventuallyConverges"]
+
+
 def test_convergence_waits_while_a_second_consumer_keeps_the_first_from_rejoining():
     """The join of consumer 0.2 waits for consumer 0.1, whose application waits for that join."""
     run = group_run(

@@ -406,3 +406,23 @@ def test_a_leader_may_first_ask_a_former_controller_that_it_cannot_reach(until_u
     fault(history, "link", 9 * SECOND, 90 * SECOND, links=links)
     appends(history, 10 * SECOND)
     assert found(history, until_us) == (["CommitBoundedTime"] if broken else [])
+
+
+def test_a_leader_gains_no_time_by_reporting_a_minimum_that_was_never_set() -> None:
+    history = running(properties={"min.insync.replicas": "2"})
+    value = {"topic_id": "t", "isr": list(BROKERS), "end_offset": 7, "high_watermark": 7, "min_isr": 3}
+    history.observe("leader-start", 11, value, "__consumer_offsets-0", leader_epoch=0)
+    fault(history, "link", 9 * SECOND, 90 * SECOND, links=[[11, 13], [13, 11]])
+    appends(history, 10 * SECOND)
+    assert found(history, 12_100_000) == ["CommitBoundedTime"]
+
+
+@pytest.mark.parametrize(
+    ("incarnation", "until_s", "broken"),
+    [("of 13", 4, ["IsrBoundedTime"]), ("new", 4, []), ("new", 6, ["IsrBoundedTime"])],
+)
+def test_a_restarted_replica_first_waits_for_its_old_session(incarnation: str, until_s: int, broken: list[str]) -> None:
+    history = running()
+    history.observe("broker-state", 13, {"state": "STARTING", "incarnation_id": incarnation})
+    change(history, [11, 12])
+    assert found(history, until_s * SECOND) == broken

@@ -208,3 +208,14 @@ def test_a_broker_that_was_added_may_be_the_controller(roles: list[str], broken:
         no_controller(states)
 
     assert ("ControllerAvailability" in {violation.rule for violation in check_run(added).violations}) == broken
+
+
+@pytest.mark.parametrize(("asked_us", "expected"), [(40_000_000, []), (1_000_000, ["IsrEventuallyConverges"])])
+def test_an_indeterminate_deletion_does_not_count_for_a_later_topic(asked_us: int, expected: list[str]) -> None:
+    def shrink(states: dict[int, Any]) -> None:
+        for broker in (1, 2):
+            states[broker]["broker"]["cache"]["partitions"]["orders-0/orders@1"]["isr"] = [1]
+
+    asked = Event(9, asked_us, "info", "delete-topic", process=0, key="orders", value={})
+    result = check_run(shrink, [3], asked, {**PARTITION, "replicas": [1, 2, 3], "isr": [1]})
+    assert [violation.rule for violation in result.violations] == expected

@@ -30,7 +30,8 @@ def violated(history: PartitionHistory, after_us: int = 3_000_000) -> list[str]:
     [
         (OK, (), 3_000_000, ["ReassignmentTakesEffect"]),
         (INFO, (), 3_000_000, []),
-        (OK, (3,), 3_000_000, []),
+        (OK, (3,), 3_000_000, ["ReassignmentTakesEffect"]),
+        (OK, (102, 103), 3_000_000, []),
         (OK, (), 1_000, []),
     ],
 )
@@ -102,7 +103,8 @@ def test_a_group_that_keeps_rebalancing(generations: int, members: dict, is_assi
 
 
 @pytest.mark.parametrize(
-    ("outside", "after_heal_us", "rules"), [((), 0, ["RequestAnswered"]), ((), 1, []), ((3,), 0, [])]
+    ("outside", "after_heal_us", "rules"),
+    [((), 0, ["RequestAnswered"]), ((), 1, []), ((3,), 0, ["RequestAnswered"]), ((1,), 0, [])],
 )
 def test_an_unanswered_request(outside: tuple[int, ...], after_heal_us: int, rules: list[str]) -> None:
     history = healed(outside)

@@ -169,3 +169,15 @@ def test_a_replaced_leader_cannot_know_what_its_followers_have_truncated(replace
     history.truncates(3, 1, 1)
     history.proposes(1, 0, 0, (1, 2, 3), (0, 0, 0))
     assert ("OnlyInSyncReplicasJoin" in history.rules()) is not replaced
+
+
+@pytest.mark.parametrize("knows", [False, True])
+def test_a_single_replica_may_commit_until_it_learns_of_a_reassignment(knows: bool) -> None:
+    history = PartitionHistory(isr=(1,), replicas=(1,))
+    history.leads(1, 0, (1,))
+    history.commit(history.change(replicas=[1, 2], adding_replicas=[2]))
+    if knows:
+        history.sees_isr(1, 0, 1, (1,))
+    history.writes(1, 0, "r0")
+    history.reaches(1, 0, 1, (1,))
+    assert history.rules() == ({HIGH_WATERMARK: 1} if knows else {})

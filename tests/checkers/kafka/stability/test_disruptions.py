@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
+from checked_history import broken_rules, result_of
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
@@ -127,3 +127,8 @@ def test_a_fault_that_ended_early_long_ago_explains_nothing(ended: int) -> None:
     history.now_us = 60_000_000
     change(history, isr=[3, 1])
     assert broken(history) == ["NoNeedlessDisruption"] * (ended == 0)
+
+
+def test_a_run_without_administration_counts_as_checked() -> None:
+    history = cluster("kraft")
+    assert result_of(history.header, history.recorder.events, Disruptions).verdict == "valid"

@@ -3,12 +3,13 @@
 import pytest
 from partition_history import KEY, PartitionHistory
 
-from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults
+from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transaction
 from fencepost.checkers.kafka.recovery.services import CONSUMED, JOINED
 from fencepost.checkers.kafka.transactions.reads import TransactionReads
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories.event import INFO, Event
 
 PRODUCERS = {"billing": 1, "audit": 2}
@@ -103,7 +104,7 @@ class Logs(PartitionHistory):
         self.lengths[key] -= 1
         self.lead(key, 3, 1, [3])
 
-    def transaction(self, transactional_id: str, answer: str = "ok", error: str | None = None) -> Event:
+    def transaction(self, transactional_id: str, answer: str = "ok", error: str | None = None, epoch: int = 0) -> Event:
         self.add("invoke", "txn", process=1, key=transactional_id, value={})
         return self.add(
             answer,
@@ -112,6 +113,8 @@ class Logs(PartitionHistory):
             key=transactional_id,
             error=error,
             value={"producer": "p", "sends": [[KEY, "r", 0]]},
+            producer_id=PRODUCERS[transactional_id],
+            producer_epoch=epoch,
         )
 
     def shared_state(self) -> SharedState:
@@ -131,7 +134,7 @@ class Logs(PartitionHistory):
 def test_a_loss_explains_only_the_ids_whose_records_or_states_it_took(key, victim, reason):
     logs = Logs()
     logs.lose(key, victim)
-    assert logs.checker().cause_in([KEY], ["billing"]).reason == reason
+    assert logs.checker().cause_in([KEY], ["billing"], logs.events[0]).reason == reason
 
 
 def test_a_loss_does_not_explain_what_was_shown_before_it():
@@ -139,8 +142,8 @@ def test_a_loss_does_not_explain_what_was_shown_before_it():
     before = logs.transaction("billing")
     logs.lose(KEY, "billing")
     after = logs.transaction("billing")
-    assert logs.checker().cause_in([KEY], ["billing"], shown_by=before).reason is None
-    assert logs.checker().cause_in([KEY], ["billing"], shown_by=after).reason == LOST_WITH_LOG
+    assert logs.checker().cause_in([KEY], ["billing"], logs.events[0], shown_by=before).reason is None
+    assert logs.checker().cause_in([KEY], ["billing"], logs.events[0], shown_by=after).reason == LOST_WITH_LOG
 
 
 def test_a_loss_does_not_explain_a_transaction_that_was_over_before_the_lost_records():
@@ -151,6 +154,36 @@ def test_a_loss_does_not_explain_a_transaction_that_was_over_before_the_lost_rec
     logs.transaction("billing")
     checker = logs.checker()
     assert [checker.cause_of(each).reason for each in checker.state.transactions.all] == [None, *[LOST_WITH_LOG] * 2]
+
+
+@pytest.mark.parametrize(
+    ("answer", "epoch", "is_open", "reason"),
+    [
+        ("ok", 1, False, None),
+        ("ok", 0, False, LOST_WITH_LOG),
+        (INFO, 1, False, LOST_WITH_LOG),
+        ("ok", 1, True, LOST_WITH_LOG),
+    ],
+)
+def test_a_loss_explains_nothing_after_a_commit_in_a_new_epoch(answer, epoch, is_open, reason):
+    """An old record that is still open would be ended by the marker of a later transaction."""
+    logs = Logs()
+    if is_open:
+        logs.record("billing")
+    logs.lose(STATES, "billing")
+    logs.transaction("billing", answer, epoch=epoch)
+    logs.transaction("billing", epoch=epoch)
+    checker = logs.checker()
+    assert [checker.cause_of(each).reason for each in checker.state.transactions.all] == [LOST_WITH_LOG, reason]
+
+
+def test_a_loss_in_the_input_moves_no_position_beyond_it():
+    logs = Logs()
+    logs.record("audit")
+    logs.lose(KEY, "audit")
+    checker = logs.checker()
+    assert [checker.cause_of(position=(KEY, offset)).reason for offset in range(3)] == [*[LOST_WITH_LOG] * 2, None]
+    assert checker.cause_of(shared=[KEY], since=len(logs.events)).reason is None
 
 
 def test_any_loss_explains_a_finding_about_a_lost_offset_or_a_shared_log():
@@ -169,5 +202,6 @@ def test_a_blocked_group_is_expected_only_if_the_blocking_transaction_lost_its_s
     logs.record("billing")
     logs.lose(STATES, victim)
     logs.transaction("billing", INFO, "TIMED_OUT")
-    cause = RemainingFaults({}, logs.shared_state()).cause_of_outage(rule, f"{KEY}/orders@1f")
+    state = logs.shared_state()
+    cause = blocked_by_transaction(state, Survivors(logs.header, state), rule, [KEY])
     assert (cause.reason, "still open" in cause.explanation) == (reason, rule is CONSUMED)

@@ -1,0 +1,36 @@
+"""Finds the loss of committed records that can have caused a finding about a consumer group.
+
+Example: __consumer_offsets-1 loses the last generation of the group "billing" at 5 s. A consumer may then keep a
+partition that the next coordinator gives to another. That says nothing about the group "audit", even in the same
+partition, nor about a partition that a consumer of "billing" got at 12 s.
+"""
+
+from typing import Any
+
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+
+
+def loss_of_group(header: dict[str, Any], state: SharedState, group: str, since: Event, about: str) -> Cause:
+    """Return a loss that can have undone what a client learned at `since`. about: a member id or a partition.
+
+    A lost record must be the group's own, and name that member or partition.
+    The response of a former coordinator can arrive until the client's request times out.
+    """
+    home = state.ledger.named.get(state.metadata.home(OFFSETS_TOPIC, group))
+    since_us = since.time_us - (header.get("recovery_us") or {}).get("clients", 0)
+    prefixes = tuple(group + separator for separator in "=/#")
+    for loss in home.losses() if home is not None else ():
+        is_hit = any(entry.record.startswith(prefixes) and about in entry.record for entry in loss.entries)
+        if is_hit and loss.start.event.time_us >= since_us:
+            return loss.consequence()
+    return NO_CAUSE
+
+
+def loss_at(state: SharedState, key: str, offset: int) -> Cause:
+    """Return a loss in a partition that took this offset, so that clients may have seen two records there."""
+    partition = state.ledger.named.get(key)
+    losses = partition.losses() if partition is not None else ()
+    return next((loss.consequence() for loss in losses if any(one.offset == offset for one in loss.entries)), NO_CAUSE)

@@ -1,0 +1,122 @@
+"""Explains what the surviving nodes cannot do after the heal.
+
+The failed nodes are those that a fault still affects, and the brokers that a client has unregistered. Each method
+returns the cause of an expected loss, or `NO_CAUSE` if the failed nodes do not explain a finding. Example: broker 3
+stays down. That excuses a write to a partition with the replicas 2 and 3 and min.insync.replicas=2. It excuses nothing
+about a partition with the replicas 1, 2 and 3.
+"""
+
+from collections.abc import Iterable
+from typing import Any
+
+from fencepost.checkers.core.rule import ZK
+from fencepost.checkers.policy.causes import MAJORITY_LOST, NO_CAUSE, NODE_MISSING, Cause
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.metadata_view import key_of, topic_of
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import FAIL, INFO, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+
+#: internal topic -> the setting with its replication factor
+_FACTORS = {
+    OFFSETS_TOPIC: "offsets.topic.replication.factor",
+    TRANSACTIONS_TOPIC: "transaction.state.log.replication.factor",
+}
+
+
+def first_expected(causes: Iterable[Cause]) -> Cause:
+    """Return the first of the causes that has a reason."""
+    return next((cause for cause in causes if cause.reason is not None), NO_CAUSE)
+
+
+class Survivors:
+    """The cluster at the moment at which this is created.
+
+    failed: the failed nodes. brokers: the surviving brokers.
+    unregistered: broker -> the event that unregistered it on request. A process registers only once.
+    """
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        self._header, self._state = header, state
+        timeline = state.timeline
+        self.unregistered: dict[int, Event] = {
+            broker: event
+            for broker, event in state.metadata.unregistered.items()
+            if (request := timeline.last(NOW, ev.UnregisterBroker, key=str(broker))) and request.type != FAIL
+            if not any(timeline.later(event.index, ev.NodeStarted, node=broker))
+        }
+        self.failed = state.faults.failed.union(self.unregistered)
+        self.brokers = self.among(dict.fromkeys((*(header.get("brokers") or ()), *state.metadata.brokers)))
+
+    def among(self, nodes: Iterable[int]) -> list[int]:
+        """Return the surviving nodes among `nodes`."""
+        return [node for node in nodes if node not in self.failed]
+
+    def no_majority(self) -> Cause:
+        """Explain why there can be no controller. Without one, no broker can register or take over a partition."""
+        voters = self._state.voters
+        gone = self._state.faults.failed.union(voters.lost)
+        for members in (voters.in_force, self._header.get("zookeepers") or ()):
+            if members and 2 * len(gone.intersection(members)) >= len(members):
+                return Cause(MAJORITY_LOST, f"No majority of the servers {list(members)} is left")
+        return NO_CAUSE
+
+    def not_created(self, topic: str, replicas: int) -> Cause:
+        """Explain why a topic with this replication factor cannot be created."""
+        if self.failed.isdisjoint(self._header.get("brokers") or ()) or replicas <= len(self.brokers):
+            return NO_CAUSE
+        return Cause(NODE_MISSING, f"{topic} needs {replicas} replicas, and only the brokers {self.brokers} survive")
+
+    def not_deleted(self, name: str) -> Cause:
+        """Explain why a partition's topic is not deleted yet. In ZooKeeper mode, all its replicas go first."""
+        topic = topic_of(name)
+        partitions = [one for other, one in self._state.metadata.partitions.items() if topic_of(other) == topic]
+        failed = sorted(self.failed.intersection(replica for one in partitions for replica in one.replicas))
+        if self._header.get("mode") != ZK or not failed or not self._is_being_deleted(name):
+            return NO_CAUSE
+        return Cause(NODE_MISSING, f"The deletion of {topic} waits for its replicas on the failed brokers {failed}")
+
+    def _is_being_deleted(self, name: str) -> bool:
+        """An indeterminate request from before the topic existed counts only if a replica of it has been deleted."""
+        timeline, topic_id = self._state.timeline, name.partition("/")[2]
+        requests = [one for one in timeline.all(ev.DeleteTopic, key=topic_of(name)) if one.type in (OK, INFO)]
+        if requests and requests[-1].time_us >= self._state.metadata.created_us[name]:
+            return True
+        has_begun = any(stop.topic_id == topic_id and stop.deleted for stop in timeline.all(ev.ReplicaStopped))
+        return has_begun and any(request.type == INFO for request in requests)
+
+    def no_leader(self, name: str) -> Cause:
+        """Explain why no surviving node can lead a partition. A topic that is being deleted has no leaders."""
+        state = self._state.metadata.partitions[name]
+        waits = not self.failed.isdisjoint((*state.isr, *state.eligible_leader_replicas, *state.last_known_elr))
+        if waits and not any(map(state.may_elect, self.among(state.replicas))):
+            return Cause(NODE_MISSING, f"No surviving replica of {key_of(name)} may be elected (ISR {list(state.isr)})")
+        return self.not_deleted(name)
+
+    def _too_few(self, name: str) -> Cause:
+        """Reads need as many replicas as writes: a new leader reports its end only after its high watermark moves."""
+        replicas = list(self._state.metadata.partitions[name].replicas)
+        wanted = int(self._state.metadata.setting(topic_of(name), "min.insync.replicas", "1"))
+        if len(self.among(replicas)) >= wanted or self.failed.isdisjoint(replicas):
+            return NO_CAUSE
+        why = f"Of the replicas {replicas} of {key_of(name)}, fewer than min.insync.replicas={wanted} survive"
+        return Cause(NODE_MISSING, why)
+
+    def unavailable(self, *places: str) -> Cause:
+        """Explain why the surviving nodes cannot serve one of these partitions ("orders-0") or internal topics."""
+        metadata, found = self._state.metadata, [self.no_majority()]
+        for name in metadata.partitions:
+            if key_of(name) in places or topic_of(name) in places:
+                found += self.no_leader(name), self._too_few(name)
+        for topic in places:
+            if topic in _FACTORS and not any(topic_of(name) == topic for name in metadata.partitions):
+                found.append(self.not_created(topic, int(metadata.setting(topic, _FACTORS[topic], "3"))))
+        return first_expected(found)
+
+    def stuck_transaction(self, transactional_id: str, *places: str) -> Cause:
+        """Explain why an id cannot go on: it needs its coordinator, the partitions of its last state, and `places`."""
+        logs = self._state.transaction_logs
+        states = (logs.last_committed_state(transactional_id), *logs.states.get(transactional_id, ())[-1:])
+        added = [partition for state in states if state is not None for partition in state.partitions]
+        return self.unavailable(self._state.metadata.home(TRANSACTIONS_TOPIC, transactional_id), *added, *places)

@@ -1,0 +1,486 @@
+"""A tolerance is as narrow as its reason: an unrelated bug beside a tolerated loss, or after it, is still caught.
+
+Each scenario returns a history with a tolerated loss, and with the bug that its argument asks for.
+"""
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+import pytest
+from checked_history import results_of
+from kafka_transactions import REAL, TransactionHistory
+from partition_history import KEY, TOPIC_ID, PartitionHistory
+from written_history import WrittenHistory
+from written_zookeeper_history import ZooKeeperHistory
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.replication.logs import WEAK, Replication
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.registry import CHECKERS
+from fencepost.harness.terminal.notes import skipped_checks
+from fencepost.histories.event import FAULT, INFO, INVOKE, OK
+
+BESIDE, AFTER = "beside", "after"
+SECOND = 1_000_000
+OFFSETS, STATES = "__consumer_offsets", "__transaction_state"
+#: The checkers of logs. Others would miss the observations that these short histories leave out.
+LOGS = ("committed-records", "replication", "client-guarantees", "latest-offsets")
+
+
+class Scenario(NamedTuple):
+    """beside, after: the rule that each bug must break."""
+
+    reason: causes.Reason
+    build: Callable[[str | None], list[Result]]
+    beside: str
+    after: str
+
+
+SCENARIOS: list[Scenario] = []
+
+
+def scenario(reason: causes.Reason, beside: str, after: str = "") -> Callable[[Any], Any]:
+    return lambda build: SCENARIOS.append(Scenario(reason, build, beside, after or beside)) or build
+
+
+def checked(header: dict[str, Any], events: Any, *names: str) -> list[Result]:
+    return results_of(header, events, *(checker for checker in CHECKERS if checker.name in names))
+
+
+class Cluster(PartitionHistory):
+    """Broker 1 has committed r0 and r1 in orders-0. Partition 0 of other topics can be added."""
+
+    def __init__(self, **header: Any) -> None:
+        super().__init__(**header)
+        self.leads(1, 0, (1, 2, 3))
+        self.everyone_writes(0, "r0", "r1")
+        self.reaches(1, 0, 2, (1, 2, 3))
+
+    def create(self, topic: str, replicas: tuple[int, ...] = (1, 2, 3), leader: int = 1) -> None:
+        state = {"replicas": replicas, "isr": replicas, "leader": leader, "leader_epoch": 0, "partition_epoch": 0}
+        fields = {"topic_id": topic, "partition": 0, **state}
+        self.commit(("TopicRecord", {"name": topic, "topic_id": topic}), ("PartitionRecord", fields))
+
+    def lose(self, topic: str, record: str, is_requested: bool) -> None:
+        """Create a topic, commit a record without broker 3, and elect that broker uncleanly."""
+
+        def observe(f: str, node: int, epoch: int, **value: Any) -> None:
+            self.observe(f, node, f"{topic}-0", {"topic_id": topic, **value}, leader_epoch=epoch, partition_epoch=epoch)
+
+        self.create(topic)
+        self.commit(self.change((1, 2), topic_id=topic))
+        observe("leader-start", 1, 0, isr=[1, 2], high_watermark=0, end_offset=0, min_isr=2)
+        for node in (1, 2):
+            observe("log-append", node, 0, base_offset=0, records=[record])
+        observe("high-watermark", 1, 0, high_watermark=1, role="leader")
+        if is_requested:
+            self.add(INVOKE, "elect-leader", process=9, key=f"{topic}-0", value={"election_type": "unclean"})
+        self.commit(self.change((3,), 3, topic_id=topic))
+        observe("leader-start", 3, 1, isr=[3], high_watermark=0, end_offset=0, min_isr=2)
+
+    def wait(self, seconds: int) -> None:
+        """Let time pass before the last event."""
+        self.events[-1] = self.events[-1]._replace(time_us=self.events[-1].time_us + seconds * SECOND)
+
+    def add(self, type_: str, f: str, **fields: Any) -> Any:
+        time_us = self.events[-1].time_us + 1_000 if self.events else 0
+        self.events[-1] = super().add(type_, f, **fields)._replace(time_us=time_us)
+        return self.events[-1]
+
+    def with_bug(self, bug: str | None, leader: int, epoch: int) -> list[Result]:
+        """Beside: another partition loses a record. After: a follower keeps the lost r1, and rejoins the ISR."""
+        if bug == BESIDE:
+            self.lose("audit", "a0", is_requested=False)
+        elif bug == AFTER:
+            follower = leader % 3 + 1
+            self.writes(leader, epoch, "n1", "n2", role="leader")
+            self.writes(follower, epoch, "n2")
+            self.reaches(leader, epoch, 3, (leader, follower))
+        return checked(self.header, self.events, *LOGS)
+
+
+# --- records ----------------------------------------------------------------------------------------------------------
+
+
+@scenario(causes.LAST_REPLICA, "LeaderCompleteness", "WeakIsr")
+def last_replica(bug):
+    history = Cluster()
+    history.dies(1, lost_from=1)
+    history.commit(history.change((1,), -1))
+    history.register(1)
+    history.commit(history.change(None, 1))
+    history.leads(1, 2, (1,))
+    return history.with_bug(bug, 1, 2)
+
+
+@scenario(causes.LAST_KNOWN_LEADER, "LeaderCompleteness", "WeakIsr")
+def last_known_leader(bug):
+    history = Cluster(properties={"eligible.leader.replicas.enable": "true"})
+    history.dies(1, lost_from=1)
+    history.commit(history.change((), -1, last_known_elr=[1]))
+    history.register(1)
+    history.commit(history.change((1,), 1, last_known_elr=[]))
+    history.leads(1, 2, (1,))
+    return history.with_bug(bug, 1, 2)
+
+
+@scenario(causes.UNCLEAN_ELECTION, "LeaderCompleteness", "WeakIsr")
+def unclean_election(bug):
+    history = Cluster()
+    history.commit(history.change((1, 2)))
+    history.sees_isr(1, 0, 1, (1, 2))
+    history.truncates(3, 1, 0)
+    history.add(INVOKE, "elect-leader", process=7, key=KEY, value={"election_type": "unclean"})
+    history.commit(history.change((3,), 3))
+    history.leads(3, 1, (3,), partition_epoch=2)
+    return history.with_bug(bug, 3, 1)
+
+
+@scenario(causes.REPLACED_LEADER, "LeaderCompleteness")
+def replaced_leader(bug):
+    history = Cluster()
+    history.dies(1, lost_from=1)
+    history.commit(history.change((2, 3), 2))
+    history.leads(2, 1, (2, 3), high_watermark=2)
+    history.register(1)
+    history.leads(1, 0, (1, 2, 3))
+    if bug == AFTER:
+        history.truncates(3, 1, 1)
+        history.commit(history.change((3,), 3))
+        history.leads(3, 2, (3,))
+    return history.with_bug(bug if bug == BESIDE else None, 2, 1)
+
+
+def forked() -> Cluster:
+    """Leader 1 has lost r1 and resumed its epoch. It has f1 where its followers have r1, and all of them have f2."""
+    history = Cluster(mode="zk")
+    history.dies(1, lost_from=1)
+    brokers = [[1, history.offset], [2, 1], [3, 2]]
+    history.register(1, fenced=False)
+    history.observe("broker-list", 9, None, {"brokers": brokers, "dead": [], "bounced": []}, controller_epoch=2)
+    history.leads(1, 0, (1, 2, 3))
+    history.writes(1, 0, "f1", role="leader")
+    history.everyone_writes(0, "f2")
+    history.reaches(1, 0, 3, (1, 2, 3))
+    history.follower_reaches(2, 0, 3)
+    return history
+
+
+@scenario(causes.UNSEEN_BOUNCE, "LeaderCompleteness", "WeakIsr")
+def fork_and_follower_that_is_behind(bug):
+    history = forked()
+    if bug == AFTER:
+        history.everyone_writes(0, "f3", nodes=(1, 2))
+        history.reaches(1, 0, 4, (1, 2, 3))
+    return history.with_bug(bug if bug == BESIDE else None, 1, 0)
+
+
+@scenario(causes.UNSEEN_BOUNCE, "LogMatching", "LeaderCompleteness")
+def fork_and_later_records(bug):
+    history = forked()
+    history.everyone_writes(0, "f3", nodes=(1, 3))
+    history.writes(2, 0, "other" if bug == BESIDE else "f3")
+    history.reaches(1, 0, 4, (1, 2, 3))
+    history.follower_reaches(2, 0, 4)
+    history.dies(1)
+    if bug == AFTER:
+        history.truncates(3, 3, 0)
+    history.commit(history.change((3,), 3))
+    history.leads(3, 1, (3,))
+    return history.with_bug(None, 3, 1)
+
+
+@scenario(causes.QUORUM_WIPED, "MonotonicHighWatermark", "WeakIsr")
+def quorum_wiped(bug):
+    history = Cluster()
+    if bug == BESIDE:
+        history.reaches(1, 0, 1, (1, 2, 3))
+    for voter in (101, 102):
+        history.observe("disk-lost", voter, "__cluster_metadata-0", {"from_offset": 3, "wiped": True})
+    history.offset = 3
+    history.commit(history.change((3,), 3))
+    history.dies(3, lost_from=1)
+    history.leads(3, 1, (3,))
+    return history.with_bug(bug if bug == AFTER else None, 3, 1)
+
+
+@scenario(causes.CATASTROPHE, "LeaderCompleteness", "HighWatermarkNeedsMinIsr")
+def catastrophe(bug):
+    history = Cluster(beyond=["power-loss"])
+    history.add(FAULT, "power-loss", value={"nodes": [2], "beyond": True})
+    history.dies(2, lost_from=1)
+    history.commit(history.change((2,), 2))
+    history.leads(2, 1, (2,))
+    if bug == BESIDE:
+        history.lose("audit", "a0", is_requested=False)
+    elif bug == AFTER:
+        history.reaches(2, 1, 1, (2,))
+    return checked(history.header, history.events, *LOGS, "min-isr")
+
+
+def produce(history: Cluster, record: str, copies: int, **request: Any) -> None:
+    """A client's write is acknowledged, and this many copies of it are committed."""
+    value = {"records": [record], "acks": -1, "idempotent": False, **request}
+    history.add(INVOKE, "produce", process=1, key=KEY, value=value)
+    offset = history.ends[1]
+    if copies:
+        history.everyone_writes(0, *[record] * copies)
+        history.reaches(1, 0, history.ends[1], (1, 2, 3))
+    else:
+        history.writes(1, 0, record, role="leader")
+        history.truncates(1, offset, 0)
+    history.completes("produce", KEY, OK, {**value, "base_offset": offset}, 1, leader_epoch=0)
+
+
+def with_clients(bug: str | None, tolerated: Callable[[Cluster], None], wrong: Callable[[Cluster], None]):
+    history = Cluster(asked_acks=[1])
+    for step in {None: [tolerated], BESIDE: [wrong, tolerated], AFTER: [tolerated, wrong]}[bug]:
+        step(history)
+    return history.with_bug(None, 1, 0)
+
+
+@scenario(causes.WEAK_ACKS, "NoAckedRecordLost")
+def weak_acks(bug):
+    return with_clients(bug, lambda one: produce(one, "weak", 0, acks=1), lambda one: produce(one, "strong", 0))
+
+
+@scenario(causes.RETRY_DUPLICATE, "duplicate")
+def retry_duplicate(bug):
+    return with_clients(
+        bug, lambda one: produce(one, "retried", 2, retries=3), lambda one: produce(one, "once", 2, idempotent=True)
+    )
+
+
+@scenario(causes.WIPED_DISK, "ZkTotalOrder", "ZkCommittedTxnDurable")
+def wiped_zookeeper_disk(bug):
+    history, first, later = ZooKeeperHistory(), 1 << 32 | 1, 2 << 32 | 1
+    history.state(1, "leading", 1)
+    for node in (1, 2):
+        history.append(node, 0, (first, "a"))
+    history.apply(1, first)
+    history.lose_log(2, 0, wiped=True)
+    history.state(3, "leading", 2)
+    if bug == BESIDE:
+        history.apply(1, first)
+    elif bug == AFTER:
+        history.append(3, 0, (later, "b"))
+        history.apply(3, later)
+        history.state(2, "leading", 3)
+    return history.results()
+
+
+@scenario(causes.WIPED_DISK, "VoteOncePerEpoch")
+def wiped_voter(bug):
+    history = WrittenHistory()
+    for voter in (1, 2):
+        history.state(voter, "unattached", 5)
+        history.vote(voter, 1, 5)
+    history.lose_power(2, "quorum-state", wiped=True)
+    history.vote(2, 3, 5)
+    if bug == BESIDE:
+        history.vote(1, 3, 5)
+    elif bug == AFTER:
+        history.vote(2, 1, 6)
+        history.vote(2, 3, 6)
+    return history.results()
+
+
+# --- groups and transactions ------------------------------------------------------------------------------------------
+
+
+def gains(history: Cluster, consumer: str, group: str, partition: str = KEY) -> None:
+    value = {"consumer": consumer, "member": consumer, "how": "assigned", "partitions": [partition]}
+    history.observe("consumer-rebalanced", 1001, group, value, generation=1)
+
+
+@scenario(causes.LOST_WITH_LOG, "NoDoubleClientAssignment")
+def lost_generation(bug):
+    history = Cluster(reports_rebalances=True, recovery_us={"clients": SECOND})
+    gains(history, "a", "billing")
+    gains(history, "c", "audit")
+    history.lose(OFFSETS, "billing=g1[a:orders-0]", is_requested=True)
+    gains(history, "b", "billing")
+    if bug == BESIDE:
+        gains(history, "d", "audit")
+    elif bug == AFTER:
+        gains(history, "a", "billing", "orders-1")
+        history.wait(2)
+        gains(history, "b", "billing", "orders-1")
+    return checked(history.header, history.events, "ownership")
+
+
+@scenario(causes.LOST_WITH_LOG, "AutoCommitNotAhead")
+def lost_input(bug):
+    """The group commits an offset behind records that it has never polled."""
+    history = Cluster(reports_rebalances=True)
+    gains(history, "a", "billing")
+    history.lose("audit", "a0", is_requested=True)
+    for key, offset in [("audit-0", 0), *{None: [], BESIDE: [(KEY, 0)], AFTER: [("audit-0", 1)]}[bug]]:
+        value = {"records": ["x"], "acks": -1, "base_offset": offset}
+        history.add(OK, "produce", process=1, key=key, value=value)
+        history.add(OK, "commit-offsets", process=2, key="billing", value={"member": "a", "offsets": {key: offset + 1}})
+    return checked(history.header, history.events, "delivery")
+
+
+def converged(history: Cluster, stuck: list[str], denied_s: int = 0, **heal: Any) -> list[Result]:
+    """A consumer of each group subscribes and never joins. An ACL keeps out the first group for that long."""
+    history.header |= {"reports_rebalances": True, "recovery_us": {"groups": SECOND, "clients": SECOND}}
+    for group in stuck:
+        value = {"consumer": group, "member": "", "protocol": "consumer", "topics": [], "state": "subscribed"}
+        history.observe("consumer-state", 1001, group, value)
+    history.add(FAULT, "heal", value={"quiet_us": 6 * SECOND, **heal})
+    for second in range(6):
+        history.observe("authorised", 1, f"group:{stuck[0]}", {"allowed": second >= denied_s})
+        history.wait(1)
+    history.add(FAULT, "quiet-end", value={"nodes": {}})
+    return checked(history.header, history.events, "convergence")
+
+
+@scenario(causes.BUSY_APPLICATION, "GroupEventuallyConverges")
+def denied_group(bug):
+    return converged(Cluster(), ["billing", "audit"] if bug == BESIDE else ["billing"], 2 if bug == AFTER else 6)
+
+
+@scenario(causes.NODE_MISSING, "GroupEventuallyConverges")
+def group_without_coordinator(bug):
+    """Beside: a controller is missing instead. After: the offsets are on brokers that survive."""
+    history = Cluster()
+    history.create(OFFSETS, (1, 2, 3) if bug == AFTER else (1, 3))
+    return converged(history, ["billing"], outside=[103 if bug == BESIDE else 3])
+
+
+@scenario(causes.NODE_MISSING, "TxnEventuallyEnds")
+def transaction_without_partition(bug):
+    """Only audit-0 needs broker 3. Beside: another id hangs. After: the id hangs without that partition too."""
+    history = Cluster(transactions=True)
+    history.create(STATES)
+    history.create("audit", (1, 3))
+    history.add(FAULT, "heal", value={"outside": [3]})
+    attempts = {None: [], BESIDE: [("other", KEY, INFO)], AFTER: [("billing", KEY, OK), ("billing", KEY, INFO)]}[bug]
+    for key, partition, outcome in [("billing", "audit-0", INFO), *attempts]:
+        history.add(INVOKE, "txn", process=1, key=key, value={})
+        value = {"producer": "p", "sends": [[partition, "x", None]]}
+        history.add(outcome, "txn", process=1, key=key, value=value, error="TIMED_OUT" if outcome == INFO else None)
+    return checked(history.header, history.events, "transaction-progress")
+
+
+@scenario(causes.READ_UNCOMMITTED, "ExactlyOnceTransform")
+def aborted_input(bug):
+    """The pipeline transforms the aborted input 1. A bug lets it transform an input next to that twice."""
+    history = TransactionHistory()
+    history.txn("fail", ("in-0", "i1", 1))
+    inputs = {None: [0, 1, 2], BESIDE: [0, 0, 1, 2], AFTER: [0, 1, 2, 2]}[bug]
+    for place, offset in enumerate(inputs):
+        begun = history.begin(group="g", transform=True, isolation_level="read_uncommitted")
+        read = {"inputs": {f"o{place}": ["in-0", offset]}, "polls": [{"in-0": [[offset, f"i{offset}"]]}]}
+        history.end(begun, "ok", ("out-0", f"o{place}", place), offsets={"in-0": offset + 1}, **read)
+    history.final_read("in-0", {0: "i0", 2: "i2"})
+    history.final_read("out-0", {place: f"o{place}" for place in range(len(inputs))})
+    history.call("final-offsets", "g", {}, {"offsets": {"in-0": 3}})
+    return checked(REAL, history.events, "exactly-once")
+
+
+# --- missing nodes ----------------------------------------------------------------------------------------------------
+
+
+def ends(history: Cluster, broken: int | None = None, voters: tuple[int, ...] = (101, 102, 103)) -> list[Result]:
+    """End the run with every server in order, except that the broker `broken` does not run."""
+    history.observe("controller-claimed", 101, None, {}, controller_epoch=1)
+    nodes = {
+        str(voter): {"raft": {"state": "leader" if voter == 101 else "follower", "epoch": 1, "leader": 101}}
+        for voter in voters
+    }
+    for broker in {1, 2, 3} - {broken}:
+        nodes[str(broker)] = {"broker": {"state": "RUNNING", "broker_epoch": broker - 1}}
+    history.add(FAULT, "quiet-end", value={"nodes": nodes})
+    history.wait(3)
+    return checked(history.header, history.events, "liveness", "unfinished-work", "raft-elections", "replication")
+
+
+def ignore_reassignment(history: Cluster) -> None:
+    history.asks("reassign", KEY, {"replicas": [2, 1]}, OK, {"topic_id": TOPIC_ID})
+
+
+@scenario(causes.NODE_MISSING, "IsrEventuallyConverges", "ReassignmentTakesEffect")
+def partition_without_leader(bug):
+    history = Cluster()
+    history.create("audit", (3,), leader=-1)
+    history.commit(history.change((1, 2)))
+    history.add(FAULT, "heal", value={"outside": [3]})
+    if bug == BESIDE:
+        history.commit(history.change((), -1))
+    elif bug == AFTER:
+        ignore_reassignment(history)
+    return ends(history)
+
+
+@scenario(causes.UNREGISTERED, "EventuallyUnfenced", "ReassignmentTakesEffect")
+def unregistered_broker(bug):
+    history = Cluster()
+    history.add(INVOKE, "unregister-broker", process=9, key="3", value={})
+    history.commit(("UnregisterBrokerRecord", {"broker_id": 3}), history.change((1, 2)))
+    history.add(FAULT, "heal", value={})
+    if bug == AFTER:
+        ignore_reassignment(history)
+    return ends(history, 2 if bug == BESIDE else None)
+
+
+@scenario(causes.MAJORITY_LOST, "MonotonicHighWatermark", "ElectionSafety")
+def majority_lost(bug):
+    """Nothing has to recover without a quorum, but every rule of safety still holds."""
+    observations = ["raft-voters", "raft-state", "raft-vote-granted"]
+    history = Cluster(observations=observations)
+    history.add(FAULT, "heal", value={"outside": [102, 103]})
+    if bug == BESIDE:
+        history.reaches(1, 0, 1, (1, 2, 3))
+    for voter in (101, 102) if bug == AFTER else ():
+        history.observe("raft-state", voter, None, {"state": "leader", "leader": voter, "voted": voter}, leader_epoch=2)
+    return ends(history, voters=(101,))
+
+
+# --- the tests --------------------------------------------------------------------------------------------------------
+
+each_scenario = pytest.mark.parametrize("case", SCENARIOS, ids=lambda case: case.build.__name__)
+
+
+def violated(results: list[Result]) -> set[str]:
+    return {violation.rule for result in results for violation in result.violations}
+
+
+def test_every_reason_has_a_scenario():
+    defined = {value for value in vars(causes).values() if isinstance(value, causes.Reason)}
+    assert defined == set(causes.REASONS) == {case.reason for case in SCENARIOS}
+
+
+@each_scenario
+def test_the_loss_alone_is_tolerated_and_counted(case):
+    results = case.build(None)
+    assert violated(results) == set()
+    listed = [excuse.reason for result in results for excuse in result.excused]
+    skipped = [reason for result in results for _, reason in result.unchecked]
+    assert case.reason.name in listed + skipped
+    left_out = conclude({}, [], results).evidence.left_out
+    assert left_out.get("expected losses", 0) == len(listed)
+    assert all(any(what.endswith(f"({reason})") for what in left_out) for reason in skipped)
+
+
+@each_scenario
+@pytest.mark.parametrize("where", [BESIDE, AFTER])
+def test_an_unrelated_bug_is_caught(case, where):
+    assert getattr(case, where) in violated(case.build(where))
+
+
+@pytest.mark.parametrize(("excuses", "verdict"), [(True, "valid"), (False, "unknown")])
+def test_a_check_is_skipped_only_for_a_reason_that_the_policy_tolerates(excuses, verdict):
+    header = {"excuses": excuses}
+    checker = Replication(header, SharedState(header, Policy(header)))
+    for _ in range(2):
+        checker.skip(WEAK, causes.UNSEEN_BOUNCE)
+    result = checker.finish()
+    assert (result.verdict, result.unchecked) == (verdict, {("WeakIsr", "unseen-bounce"): 2})
+    assert skipped_checks([{"rule": "WeakIsr", "reason": "unseen-bounce", "count": 2}]) == [
+        "2 checks of WeakIsr: unseen-bounce"
+    ]
