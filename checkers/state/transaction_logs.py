@@ -171,6 +171,15 @@ class TransactionLogs(Consumer):
         last = {(each.partition.name, each.producer_id): each for each in self.committed()}
         return [each for each in last.values() if each.verdict is None]
 
+    def is_held_back(self, write: Event, read: Event) -> bool:
+        """Whether a transaction from before the write was open in its partition when the read began."""
+        partition = self._ledger.named.get(write.key or "")
+        return any(
+            not any(marker.replicated and marker.replicated.index < read.index for marker in each.ended_by)
+            for each in self.committed()
+            if each.partition is partition and each.verdict is None and each.event.index < write.index
+        )
+
     def last_committed_state(self, transactional_id: str) -> State | None:
         states = reversed(self.states.get(transactional_id, ()))
         return next((state for state in states if state.partition.is_committed(state.entry)), None)

@@ -106,7 +106,7 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
         if variation.without is not None:
             execution.injector.leave_out(variation.without)
         checker = OnlineChecker(execution, (rule,), _BATCH_EVENTS)
-        if not budget.run(execution, execution.phases.end_us + 1):
+        if not budget.run(execution, execution.phases.latest_us + 1):
             return None
     except Exception:  # The failure that is being explained must still be reported.
         return None

@@ -40,6 +40,7 @@ from fencepost.harness.simulation.workload import (
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.client.classification import FINAL_READS
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
@@ -158,6 +159,7 @@ class Execution:
         #: groups have had time to remove their dead members.
         self._final_us = self.phases.final_us
         self._next_check_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
+        self._is_extended = False
         self._pause_us = config.client.session_timeout_us // 3
         self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
@@ -189,15 +191,33 @@ class Execution:
             cluster.run_until(min(time_us, self._final_us, self._next_check_us))
             if cluster.now_us == self._next_check_us and not self.is_over:
                 self._check_recovery()
-        final_us, end_us = self._final_us, self._final_us + self.phases.end_us - self.phases.final_us
+        self._run_final_reads(time_us)
+
+    def _run_final_reads(self, time_us: int) -> None:
+        cluster, reads_us = self.cluster, self.phases.end_us - self.phases.final_us
         while cluster.now_us < time_us and not self.is_over:
-            since_check_us = (cluster.now_us - final_us) % _END_CHECK_US
+            elapsed_us = cluster.now_us - self._final_us
+            if elapsed_us == reads_us and not self._is_extended:
+                self._is_extended = self._skip_to_final_reads()
+            end_us, since_check_us = self._final_us + reads_us * (1 + self._is_extended), elapsed_us % _END_CHECK_US
             if cluster.now_us >= end_us or (since_check_us == 0 and all(client.idle for client in cluster.clients)):
                 self.finished = True
                 cluster.observe_derived_state()
                 self.recorder.fault(cluster.now_us, "quiet-end", None, cluster.describe())
             else:
                 cluster.run_until(min(cluster.now_us + _END_CHECK_US - since_check_us, end_us, time_us))
+
+    def _skip_to_final_reads(self) -> bool:
+        """Drop the operations before the final reads of clients that are late. Return whether there is such a client.
+
+        After a permanent fault, each operation on an unavailable partition takes a whole timeout.
+        """
+        clients = [client for client in self.cluster.clients if client.running]
+        reads = [[one for one in client.remaining if one["f"] in FINAL_READS] for client in clients]
+        if any(reads):
+            for client, operations in zip(clients, reads, strict=True):
+                client.reload(operations)
+        return any(reads)
 
     def _end_load(self) -> None:
         for client in self.cluster.clients:
@@ -233,7 +253,7 @@ class Execution:
         return self
 
     def run_to_end(self) -> None:
-        self.run_until(self.phases.end_us + 1)
+        self.run_until(self.phases.latest_us + 1)
 
     def stop(self) -> None:
         """End the run after the simulator's current event."""

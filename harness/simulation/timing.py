@@ -96,13 +96,19 @@ def _registrations_us(effective: EffectiveConfig) -> int:
 class Phases:
     """The start of each phase, in virtual microseconds since the start of the run.
 
-    faults_us: the earliest fault. heal_us: all faults end. final_us: the final reads. end_us: the latest end.
+    faults_us: the earliest fault. heal_us: all faults end. final_us: the final reads. end_us: the end, unless a
+    client has not begun its final reads by then.
     """
 
     faults_us: int
     heal_us: int
     final_us: int
     end_us: int
+
+    @property
+    def latest_us(self) -> int:
+        """The latest end: such a client gets the time for the final reads once more."""
+        return 2 * self.end_us - self.final_us
 
 
 def phases(mode: str, duration_us: int, effective: EffectiveConfig, shape: Shape = _SHAPE) -> Phases:

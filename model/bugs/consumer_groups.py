@@ -4,7 +4,13 @@ from collections.abc import Mapping
 
 from fencepost.model.broker.groups.classic_state import Group
 from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
-from fencepost.model.broker.groups.consumer_records import MEMBER, ConsumerKey, CurrentAssignment, SubscribedTopic
+from fencepost.model.broker.groups.consumer_records import (
+    MEMBER,
+    UNREVOKED,
+    ConsumerKey,
+    CurrentAssignment,
+    SubscribedTopic,
+)
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, ReplayError
 from fencepost.model.bugs.registry import KnownBug
@@ -78,6 +84,13 @@ class LateCommitsAccepted(ConsumerGroups):
 
     def commits_unheld(self, request: OffsetCommitRequest, since: list[int | None]) -> bool:
         return False
+
+
+class TimesLeftMember(ConsumerGroups):
+    """A new coordinator starts the rebalance timeout of a static member that left while it was revoking."""
+
+    def is_revoking(self, current: CurrentAssignment) -> bool:
+        return current.state == UNREVOKED
 
 
 class UpgradeKeepsAssignment(ConsumerGroups):
@@ -271,6 +284,16 @@ BUGS: tuple[KnownBug, ...] = (
         "ConsumerGroup.fromClassicGroup",
         ("LegalTargetAssignment", _CONVERGES),
         (UpgradeKeepsAssignment,),
+        consumer_properties=_NEW,
+    ),
+    KnownBug(
+        "STATIC-LEAVE-REVOKING",
+        "kraft",
+        "A static member loses its place before its session ends. It left while it was revoking, and a new coordinator "
+        "removes it at its rebalance timeout, although it has nothing to revoke.",
+        "GroupMetadataManager.consumerGroupStaticMemberGroupLeave and onLoaded of 4.0, from reading the source",
+        ("NoSpuriousMemberFencing",),
+        (TimesLeftMember,),
         consumer_properties=_NEW,
     ),
     KnownBug(

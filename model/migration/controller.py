@@ -122,6 +122,13 @@ class MigratingController(QuorumController):
         changes = self.changes_for_brokers(records, in_sync)
         return Result([*records, *changes, ZkMigrationStateRecord(MIGRATION)], AdminResponse(None))
 
+    def _append(self, records: list[Any]) -> None:
+        """The copy is never split, however large it is. It stands for Kafka's metadata transaction."""
+        if isinstance(records[-1], ZkMigrationStateRecord):
+            self._append_batch(tuple(records))
+        else:
+            super()._append(records)
+
     def changes_for_brokers(self, records: list[Any], in_sync: dict[int, str]) -> list[Any]:
         """Return the partition changes for ISR members that are inactive, or restarted since they were in sync.
 

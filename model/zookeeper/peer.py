@@ -17,7 +17,36 @@ from fencepost.model.zookeeper.election import FastLeaderElection
 from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.learner import Learner
 from fencepost.model.zookeeper.replica import Replica
+from fencepost.model.zookeeper.storage import Storage
+from fencepost.model.zookeeper.transactions import Transaction
 from fencepost.model.zookeeper.zab import Ack, AckEpoch, FollowerInfo, Forward, PingReply, Revalidate, Vote
+
+
+class LoggedTransactions:
+    """The transactions in the logs of all voters. They serve only to report commits in the history.
+
+    A new leader commits its whole history. It may have that only as a snapshot, from a leader that failed before it
+    could commit anything.
+    """
+
+    def __init__(self) -> None:
+        #: zxid -> the zxid before it, and the transaction
+        self._logged: dict[int, tuple[int, Transaction]] = {}
+
+    def note(self, storage: Storage) -> None:
+        """Remember the log of a server that is about to vote."""
+        previous = storage.base_zxid
+        for transaction in storage.transactions():
+            self._logged[transaction.zxid] = previous, transaction
+            previous = transaction.zxid
+
+    def take(self, zxid: int) -> list[Transaction]:
+        """Return and forget the history that ends at `zxid`, oldest first."""
+        history = []
+        while zxid in self._logged:
+            zxid, transaction = self._logged.pop(zxid)
+            history.append(transaction)
+        return history[::-1]
 
 
 class QuorumPeer(Replica):
@@ -53,6 +82,8 @@ class QuorumPeer(Replica):
         if attempt != self._vote_attempts:
             return
         self.storage.catch_up(self.tree)
+        if self.on_committed is not None:
+            self.node.simulation.shared(LoggedTransactions).note(self.storage)
         self._observe_state("looking", None)
         self.election.look(Vote(self.storage.current_epoch, self.tree.last_zxid, self.node.node_id))
 
@@ -69,7 +100,7 @@ class QuorumPeer(Replica):
         self.election.settle(epoch)
         self._observe_state("leading" if isinstance(role, Leader) else "following", self.election.vote.leader)
         if isinstance(role, Leader) and self.on_committed is not None:
-            for each in self.storage.transactions():
+            for each in self.node.simulation.shared(LoggedTransactions).take(self.storage.last_zxid):
                 self.on_committed(self.node, each)
         self.observe_derived_state()
         self.service.serve(role, self.tree)

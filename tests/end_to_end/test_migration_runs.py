@@ -276,3 +276,11 @@ def test_no_generated_fault_wipes_the_leader_of_the_quorum() -> None:
     wipe = {"kind": "wiped-disk", **AT_DUAL_WRITE, "duration_us": 100_000, "target": {"role": "here"}}
     result = migrate([wipe], 8_000_000)
     assert "leads the quorum" in next(event.error or "" for event in result.events if event.f == "wiped-disk")
+
+
+def test_the_copy_is_atomic_even_if_it_is_larger_than_a_batch() -> None:
+    properties = {"fencepost.controller.max.records.per.batch": "8"}
+    spec = RunSpec(seed=1, mode="migration", duration_us=8_000_000, faults=[], properties=properties)
+    result = run(with_steady_workload(spec))
+    assert result.verdict == "valid"
+    assert max(len(event.value["records"]) for event in result.events if event.f == "metadata-write") > 8

@@ -19,6 +19,7 @@ from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary.operations import READ_COMMITTED
 
 WRITTEN = timed_rule("EventuallyWriteAcked", "After the faults, each partition acknowledges a write with `acks=all`.")
 READABLE = timed_rule("EventuallyReadable", "After the faults, each partition can be read.")
@@ -199,11 +200,16 @@ class LateOperations(Consumer):
 
     def _take_poll(self, invocation: Event, poll: ev.Poll) -> None:
         self._consumed.update(poll.records)
+        logs = self._state.transaction_logs
         for key, written in self._written.items():
-            if written.index < invocation.index:
+            if written.index > invocation.index or key in self._consumed:
+                continue
+            is_held_back = poll.isolation_level == READ_COMMITTED and logs.is_held_back(written, invocation)
+            if poll.partitions is not None:
+                could_read = key in poll.partitions and not is_held_back
+                self._read_by_owners[key] = self._read_by_owners.get(key, 0) + could_read
+            if poll.partitions is not None or not is_held_back:
                 self._polled[key][poll.process % self._clients] += 1
-                if poll.partitions is not None:
-                    self._read_by_owners[key] = self._read_by_owners.get(key, 0) + (key in poll.partitions)
 
     def unanswered(self) -> Iterator[tuple[str, str, Attempts]]:
         """Yield (operation, key, attempts) where no attempt succeeded."""
@@ -216,6 +222,7 @@ class LateOperations(Consumer):
 
         Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
         too. So must its owner, if that is known; `GroupEventuallyConverges` checks that there is one.
+        A `read_committed` poll cannot pass an open transaction; `NoHangingTransaction` checks that it ends.
         """
         for key, written in sorted(self._written.items()):
             topic = topic_of(key)

@@ -141,7 +141,11 @@ class TransactionCoordinator(TransactionEndings):
         missing = {
             one: errors.TRANSACTION_ABORTABLE for one in request.partitions if one not in transaction.value.partitions
         }
-        reply.send(AddPartitionsToTxnResponse(errors.TRANSACTION_ABORTABLE if missing else None, missing))
+        if missing:
+            response = AddPartitionsToTxnResponse(errors.TRANSACTION_ABORTABLE, missing)
+            self.answer_from_memory(request.transactional_id, response, reply)
+        else:
+            reply.send(AddPartitionsToTxnResponse(None))
 
 
 def _producer_error(value: TxnValue, request: AddPartitionsToTxnRequest) -> str | None:

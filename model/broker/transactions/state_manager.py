@@ -26,7 +26,13 @@ from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import partition_name
 
 #: The answers that depend on the state of an id, and that a client does not retry.
-_FINAL = (None, errors.PRODUCER_FENCED, errors.INVALID_PRODUCER_ID_MAPPING, errors.INVALID_TXN_STATE)
+_FINAL = (
+    None,
+    errors.PRODUCER_FENCED,
+    errors.INVALID_PRODUCER_ID_MAPPING,
+    errors.INVALID_TXN_STATE,
+    errors.TRANSACTION_ABORTABLE,
+)
 
 
 def _coordinator_error(error: str) -> str:

@@ -139,3 +139,18 @@ def test_overdue_operations_are_dropped_when_the_load_ends() -> None:
     ]
     assert without_load(remaining, 200) == [remaining[1], *remaining[3:]]
     assert without_load(remaining, 0) == [*remaining[:2], *remaining[3:]]
+
+
+def test_a_client_that_timeouts_have_delayed_still_makes_its_final_read() -> None:
+    orders = {"client": 0, "topic": "orders", "partition": 0}
+    topic = {"key": "orders", "partitions": 1, "replication_factor": 1, "configs": {}, "retry": True}
+    workload = [
+        {"at_us": SECOND // 2, "client": 0, "f": "create-topic", **topic},
+        *[{"at_us": 3 * SECOND, "f": "produce", "count": 1, "acks": -1, "idempotent": False, **orders}] * 40,
+        {"at_us": 4 * SECOND, "f": "final-read", **orders},
+    ]
+    lost = {"kind": "kill", "at_us": 2 * SECOND, "target": {"role": "leader", "partition": "orders-0"}, "remains": True}
+    result = run(RunSpec(seed=1, duration_us=4 * SECOND, faults=[lost], workload=workload))
+    invoked = [event.f for event in result.events if event.type == "invoke"]
+    assert invoked.count("produce") < 40
+    assert invoked[-1] == "final-read"

@@ -569,3 +569,26 @@ def test_an_acknowledgement_before_the_disk_loses_committed_transactions():
     clean = lose_what_was_acknowledged(())
     assert clean.violations() == []
     assert all(node.peer.tree.get("/a") is not None for node in clean.servers.values())
+
+
+def test_a_commit_is_reported_even_if_the_new_leader_has_it_only_in_a_snapshot():
+    ensemble, reported = Ensemble(3, snap_count=10), []
+    for node in ensemble.servers.values():
+        node.on_committed = node.peer.on_committed = lambda node, transaction: reported.append(transaction)
+    first = ensemble.settle()
+    host, (second, third) = ensemble.client((first.node_id,)), ensemble.followers()
+    ensemble.ask(host, "create", "/a", "x")
+    third.kill()
+    for _ in range(30):
+        ensemble.ask(host, "set_data", "/a", "y", -1)
+    second.kill()
+    host.client.create("/uncommitted", "x", lambda result: None)
+    ensemble.run_until(lambda: first.peer.leader is None)
+    ensemble.inject_at("zookeeper.new-leader-acknowledged", third.node_id, first.power_off)
+    third.start()
+    ensemble.run_until(lambda: not first.running)
+    second.start()
+    assert ensemble.settle() is third
+    assert third.peer.tree.get("/uncommitted") is not None
+    assert third.peer.storage.transactions() == []
+    assert "/uncommitted" in [getattr(transaction.body, "path", None) for transaction in reported]

@@ -51,7 +51,7 @@ class ConsumerMembership(ConsumerGroupStore):
         return None if holder == member_id else errors.FENCED_INSTANCE_ID
 
     def is_late(self, group: ConsumerGroup, member_id: str, sequence: int | None) -> bool:
-        """Return whether a newer request of the member has overtaken this one. Kafka cannot know that."""
+        """Return whether a newer request of the member has overtaken this one. Kafka's have no `sequence`."""
         session = group.sessions.get(member_id)
         return sequence is not None and session is not None and sequence <= session.sequence
 
@@ -296,11 +296,14 @@ class ConsumerMembership(ConsumerGroupStore):
         for group in shard.consumer_groups.values():
             self.observe_group(shard, group, "load", None)
             for member_id in group.members:
-                group.current.setdefault(
-                    member_id, records.CurrentAssignment()
-                )  # as in Kafka, if the load missed its record
+                # As in Kafka, if the load has missed the member's assignment.
+                current = group.current.setdefault(member_id, records.CurrentAssignment())
                 self.begin_session(shard, group, member_id)
-                self.set_rebalance_timer(shard, group, member_id, group.current[member_id].state == records.UNREVOKED)
+                self.set_rebalance_timer(shard, group, member_id, self.is_revoking(current))
+
+    def is_revoking(self, current: records.CurrentAssignment) -> bool:
+        """Return whether a loaded member has partitions to revoke. A static member that has left has none."""
+        return current.state == records.UNREVOKED and bool(current.revoking)
 
     @staticmethod
     def on_unloaded(shard: GroupPartition) -> None:

@@ -72,3 +72,31 @@ def test_a_failed_service_is_reported(
 
 def test_working_services_are_not_reported() -> None:
     assert run(SPEC).verdict == "valid"
+
+
+@pytest.mark.parametrize(("pause_us", "is_dead", "rules"), [(5_000_000, False, []), (0, True, ["EventuallyConsumed"])])
+def test_polls_behind_an_open_transaction_prove_nothing(
+    monkeypatch: pytest.MonkeyPatch, pause_us: int, is_dead: bool, rules: list[str]
+) -> None:
+    """The write is acknowledged while the transaction is open, or after it has ended."""
+    if is_dead:
+        monkeypatch.setattr(ConsumerRequests, "handle_fetch", nothing_fetched(ConsumerRequests.handle_fetch))
+    topic = {"key": "orders", "partitions": 1, "replication_factor": 3, "configs": {}, "retry": True}
+    group = {"client": 1, "group": "billing", "topics": ["orders"]}
+    steps = [["send", "orders", 0, 1], ["flush"], ["pause", pause_us or 1]]
+    write = {"topic": "orders", "partition": 0, "count": 1, "acks": -1, "idempotent": False}
+    workload = [
+        {"at_us": 500_000, "client": 0, "f": "create-topic", **topic},
+        {"at_us": 12_000_000, "f": "subscribe", **group},
+        {"at_us": 13_000_000, "client": 2, "f": "txn", "key": "pay", "steps": steps, "end": "abort"},
+        {"at_us": 14_000_000, "client": 0, "f": "produce", **write},
+        *(
+            {"at_us": at_us, "f": "poll", "isolation_level": "read_committed", **group}
+            for at_us in (14_500_000, 15_000_000)
+        ),
+    ]
+    result = run(RunSpec(seed=1, duration_us=4_000_000, faults=[], workload=workload))
+    assert [event.value["records"] for event in result.events if (event.f, event.type) == ("poll", "ok")] == [{}, {}]
+    assert [
+        violation.rule for one in result.results if one.checker == "liveness" for violation in one.violations
+    ] == rules

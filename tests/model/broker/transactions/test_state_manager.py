@@ -1,11 +1,11 @@
 """Failovers of the coordinator, failed appends, and markers that must be sent again."""
 
 from live_cluster import MS, SECOND, LiveCluster
-from transactional_cluster import ID, TransactionalCluster
+from transactional_cluster import ID, ORDERS, TransactionalCluster
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import FindCoordinatorRequest
-from fencepost.model.protocol.transaction import EndTxnRequest
+from fencepost.model.protocol.transaction import AddPartitionsToTxnRequest, EndTxnRequest
 from fencepost.nemesis.core.targets import TargetBindings, candidates
 
 
@@ -58,3 +58,13 @@ def test_a_deposed_coordinator_fences_no_producer() -> None:
     live.leader = lambda partition="": successor  # type: ignore[method-assign]
     request = EndTxnRequest(ID, *live.init(), False, 2)
     assert live.ask(deposed, request).error == errors.COORDINATOR_NOT_AVAILABLE
+
+
+def test_a_deposed_coordinator_fails_no_verification() -> None:
+    live = TransactionalCluster(version=1)
+    deposed, producer = live.coordinator(), live.init()
+    verification = AddPartitionsToTxnRequest(ID, *producer, (ORDERS,), verify_only=True)
+    assert live.ask(deposed, verification).error == errors.TRANSACTION_ABORTABLE
+    live.isolate(deposed)
+    live.run(2 * SECOND)
+    assert live.ask(deposed, verification).error == errors.COORDINATOR_NOT_AVAILABLE
