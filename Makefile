@@ -37,6 +37,7 @@ lint: $(VENV)/.installed-dev
 	$(BIN)/mypy -p fencepost
 	$(BIN)/lint-imports
 	$(BIN)/python tests/support/determinism_lint.py model nemesis checkers
+	$(BIN)/python tests/support/isolation_lint.py
 	$(BIN)/python -m docs.generate --check docs/reference
 
 format: $(VENV)/.installed-dev

@@ -159,6 +159,8 @@ class Execution:
         #: groups have had time to remove their dead members.
         self._final_us = self.phases.final_us
         self._next_check_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
+        if not config.kafka.takes_shortcuts:
+            self._next_check_us = self.phases.end_us
         self._is_extended = False
         self._pause_us = config.client.session_timeout_us // 3
         self.spec = complete(spec, config, self.phases)

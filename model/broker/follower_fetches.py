@@ -2,8 +2,7 @@
 
 A fetch is answered at once if it finds records, an error or a divergence. Otherwise it is parked until one of these
 appears, the partition's role changes, or it times out. Each follower has at most one parked fetch; a new one replaces
-it. A late fetch, from a connection that the follower has abandoned, still updates the follower's state but gets no
-answer.
+it. A late fetch, from an older connection than the parked one, still updates the follower's state but gets no answer.
 
 A response omits unchanged partitions, as incremental fetch sessions do (KIP-227). It includes a high watermark that was
 not yet sent on this connection, but that alone does not end the wait.
@@ -61,11 +60,12 @@ class FollowerFetches:
 
     def handle(self, request: FollowerFetchRequest, reply: Reply) -> None:
         """Answer the fetch, or park it for up to its maximum wait."""
-        if reply.is_abandoned:
-            self._apply_late_fetch(request, reply)
-            return
-        parked = self._parked.pop(request.replica_id, None)
+        parked = self._parked.get(request.replica_id)
         if parked is not None:
+            if reply.opened_us < parked.reply.opened_us:
+                self._apply_late_fetch(request, reply, parked)
+                return
+            del self._parked[request.replica_id]
             self._wake_up(parked)
             parked.reply.discard()
         answers, urgent = self._collect_changes(request, reply)
@@ -80,10 +80,10 @@ class FollowerFetches:
         if parked.idle_poll is None:
             parked.timer = self._node.schedule(request.max_wait_us, self._expire, request.replica_id)
 
-    def _apply_late_fetch(self, request: FollowerFetchRequest, reply: Reply) -> None:
-        """Apply a fetch from an abandoned connection. The follower's newer fetch stays parked."""
-        parked = self._parked.get(request.replica_id)
-        if parked is not None and parked.idle_poll is not None:
+    def _apply_late_fetch(self, request: FollowerFetchRequest, reply: Reply, parked: ParkedFetch) -> None:
+        """Apply a fetch from an older connection. The follower's newer fetch stays parked."""
+        reply.discard()
+        if parked.idle_poll is not None:
             parked.idle_poll.wake()
         self._collect_changes(request, reply)
 

@@ -1,10 +1,11 @@
 """Known bugs of the KRaft controller (`fencepost.model.controller`)."""
 
+from typing import Any
+
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
 from fencepost.model.controller.late_requests import LateRequests
-from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration, PartitionRegistration
@@ -58,21 +59,21 @@ class RaisesEpochOfSameIncarnation(ClusterControl):
 class TakesOvertakenProposals(LateRequests):
     """An AlterPartition is accepted even if it arrives after its retry."""
 
-    def is_overtaken(self, request: AlterPartitionRequest, reply: Reply) -> bool:
+    def is_late_proposal(self, request: Any, reply: Reply) -> bool:
         return False
 
 
 class TakesOldHeartbeats(LateRequests):
     """A heartbeat is accepted even if it arrives after the broker has shut down."""
 
-    def is_from_before_shutdown(self, registration: BrokerRegistration | None, reply: Reply) -> bool:
+    def is_late_heartbeat(self, request: Any, reply: Reply, registration: BrokerRegistration | None) -> bool:
         return False
 
 
-class ExecutesAbandonedRequests(QuorumController):
-    """A forwarded request is executed even if the broker has abandoned it, as in 4.0."""
+class ExecutesLateRequests(LateRequests):
+    """A forwarded request is executed even if it arrives after its retry, as in 4.0."""
 
-    def is_abandoned(self, reply: Reply) -> bool:
+    def is_late_envelope(self, request: Any, reply: Reply) -> bool:
         return False
 
 
@@ -105,7 +106,7 @@ BUGS: tuple[KnownBug, ...] = (
         "request.",
         "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, from reading the source",
         ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"),
-        (ExecutesAbandonedRequests,),
+        (ExecutesLateRequests,),
     ),
     KnownBug(
         "LATE-ALTER-PARTITION",

@@ -1,7 +1,7 @@
 """Known bugs of ZooKeeper-mode brokers: missing checks of controller requests.
 
-A deposed controller has often closed its connections, and Kafka still obeys the requests that arrive on them. So the
-ZOMBIE-CTRL bugs also remove the model's check for abandoned requests.
+A deposed controller may be elected again, and its new connections then overtake its old requests. Kafka does not notice
+that, so the ZOMBIE-CTRL bugs also remove the model's check for late requests.
 """
 
 from fencepost.model.broker.partition import Partition
@@ -12,32 +12,33 @@ from fencepost.model.protocol.zk_controller import UpdateMetadataRequest
 from fencepost.model.zk_broker.control_requests import ControlRequests
 
 
-class ObeysAbandonedRequests(ControlRequests):
-    """Requests are obeyed even if the controller has abandoned them, as in 3.9."""
+class ObeysLateRequests(ControlRequests):
+    """Requests are obeyed even if newer ones of their controller have arrived, as in 3.9."""
 
-    def is_abandoned(self, reply: Reply) -> bool:
+    def is_late(self, reply: Reply) -> bool:
+        super().is_late(reply)  # notes the connection
         return False
 
     def must_forget_other_topics(self, request: UpdateMetadataRequest, reply: Reply) -> bool:
         """Kafka's request has no list of topics, so its late copy removes no newer topic."""
-        return not reply.is_abandoned and super().must_forget_other_topics(request, reply)
+        return not super().is_late(reply) and super().must_forget_other_topics(request, reply)
 
 
-class ObeysZombieLeaderAndIsr(ObeysAbandonedRequests):
+class ObeysZombieLeaderAndIsr(ObeysLateRequests):
     """LeaderAndIsr of any controller is obeyed."""
 
     def is_stale_leader_and_isr(self, controller_epoch: int) -> bool:
         return False
 
 
-class ObeysZombieUpdateMetadata(ObeysAbandonedRequests):
+class ObeysZombieUpdateMetadata(ObeysLateRequests):
     """UpdateMetadata of any controller is obeyed."""
 
     def is_stale_update_metadata(self, controller_epoch: int) -> bool:
         return False
 
 
-class ObeysZombieStopReplica(ObeysAbandonedRequests):
+class ObeysZombieStopReplica(ObeysLateRequests):
     """StopReplica of any controller is obeyed."""
 
     def is_stale_stop_replica(self, controller_epoch: int) -> bool:
@@ -141,7 +142,7 @@ BUGS: tuple[KnownBug, ...] = (
         "RequestSendThread, KafkaApis.handleUpdateMetadataRequest and handleStopReplicaRequest of 3.9, from reading "
         "the source",
         ("EventuallyMetadataConverges", "LeaderEpochMonotone", "NoAckedRecordLost"),
-        (ObeysAbandonedRequests,),
+        (ObeysLateRequests,),
     ),
     KnownBug(
         "ZK-STARTED-BROKER",

@@ -93,6 +93,8 @@ class Administrator:
         if operation.is_open:
             # Use the admin principal. ACLs are tested only on the principals of the workload.
             request = AdminRequest(operation.f, _arguments(operation.data), self._client.administrator)
+            if operation.f == "add-controller":  # the tool reads the new controller's properties file
+                request.arguments["address"] = self._client.controller_addresses.get(request.arguments["node_id"], "")
             self._client.attempt(operation, broker, "admin", request, self._on_written)
 
     def _on_written(self, response: AdminResponse | None, operation: Operation) -> None:

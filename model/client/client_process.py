@@ -42,6 +42,7 @@ class ClientProcess(Node):
     principal, administrator: the principals for reads and writes, and for admin requests.
     producer_config: the settings of its producer.
     composer: adds the run's known bugs to its components.
+    controller_addresses: the address in the properties file of each controller that was moved.
     transactional_producers, consumers_made: how many of these it has made.
     busy_until_us: the application starts no operation before this time.
     """
@@ -71,6 +72,7 @@ class ClientProcess(Node):
         self.stream = simulation.streams(f"client {index}")
         self.busy_until_us = 0
         self.composer = Composer()
+        self.controller_addresses: dict[int, str] = {}
         self._recorder = recorder
         self._clients = clients
         self._operations: Sequence[dict[str, Any]] = ()

@@ -81,7 +81,7 @@ class KRaftCluster(SimulatedCluster):
     def move_controller(self, node_id: int) -> None:
         node = self.nodes[node_id]
         node.kill()
-        node.address = f"host {self.now_us}"
+        node.address = self._addresses[node_id] = f"host {self.now_us}"
         node.start()
 
     def is_found(self, node_id: int) -> bool:

@@ -57,7 +57,7 @@ class SimulatedCluster(DiskFaults):
         self.shape = shape
         self.config = config
         self._composer = composer
-        self.simulation = Simulation(seed, physics, recorder)
+        self.simulation = Simulation(seed, physics, recorder, config.takes_shortcuts)
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
         self.recorder = recorder
@@ -66,6 +66,7 @@ class SimulatedCluster(DiskFaults):
         self.servers: dict[int, Any] = {}
         #: Set if real clients connect; see `nemesis.core.cluster.ProtocolFaults`.
         self.protocol_faults: Any = None
+        self._addresses: dict[int, str] = {}
         self._operators: ClientNode | None = None
         self.clients: list[ClientNode] = [
             self.make_client(index, node_id, client_config) for index, node_id in enumerate(self.client_ids)
@@ -73,6 +74,7 @@ class SimulatedCluster(DiskFaults):
         for client in self.clients:
             client.administrator = config.administrator
             client.composer = composer
+            client.controller_addresses = self._addresses
 
     def make_client(self, index: int, node_id: int, client_config: ClientConfig) -> ClientNode:
         """Create a client; its index is its first process id."""
@@ -284,6 +286,7 @@ class SimulatedCluster(DiskFaults):
             host = max(self.network.nodes) + 1, "operators", self.simulation, self.network
             config = self.clients[0].config
             self._operators = ClientNode(*host, OPERATORS_PROCESS, config, self.brokers, self.recorder, 1)
+            self._operators.controller_addresses = self._addresses
             self._operators.administrator = self.config.administrator
             self._operators.start()
         self._operators.do({**operation, "at_us": self.now_us})

@@ -1,35 +1,50 @@
-"""Drops broker requests that arrive after newer ones, at a controller of either mode. Kafka has no such checks.
+"""Detects a request that may arrive after its retry. Kafka has no such checks, but it could make them.
 
-The partition epoch fences the first copy of an AlterPartition only if its retry succeeded. If the retry is refused, the
-epoch stays the same and the leader stops waiting for the replica. Kafka then accepts the late first copy, and adds a
-replica to the ISR that lacks committed records (see docs/explanation/flaws-found-in-kafka.md).
+A sender gives up on a request by closing the connection, and retries on a new one. The receiver may not see the close.
+But once it has seen a newer connection of the sender, whatever arrives on an older one is late. A controller cannot
+know what other controllers have seen, so it also distrusts the connections from before its own epoch.
+
+The receiver closes such a connection without an answer. If the sender still uses it, it retries on a new one.
+docs/explanation/flaws-found-in-kafka.md describes what the late requests do in Kafka.
 """
+
+from typing import Any
 
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
-from fencepost.model.protocol.controller import AlterPartitionRequest
 
 
-class LateRequests:
-    """Remembers the partition epoch of the last AlterPartition of each partition."""
+class NewestConnections:
+    """Remembers when the newest connection of each channel was accepted. A channel has one connection at a time."""
 
     def __init__(self) -> None:
-        self._last: dict[tuple[str, int], int] = {}
-        self._claims = 0
+        self._opened_us: dict[tuple[int, type | None], int] = {}
+        self._trusted_from_us = -1
 
-    def note_claim(self) -> None:
-        """Count an activation. Between two activations, another controller may have refused any request."""
-        self._claims += 1
+    def distrust_before(self, now_us: int) -> None:
+        """Treat all connections that are open now as old ones."""
+        self._trusted_from_us = now_us
 
-    def is_overtaken(self, request: AlterPartitionRequest, reply: Reply) -> bool:
-        """Return whether the leader has abandoned the request and its retry may have arrived first."""
-        partition = (request.topic_id, request.partition)
-        if reply.is_abandoned:
-            return self._claims > 1 or self._last.get(partition) == request.partition_epoch
-        self._last[partition] = request.partition_epoch
+    def is_old(self, reply: Reply, channel: type | None = None) -> bool:
+        """Note a request's connection, and return whether it is old. channel: the request's type, if it has its own."""
+        if reply.opened_us < max(self._trusted_from_us, self._opened_us.get((reply.peer, channel), -1)):
+            return True
+        self._opened_us[reply.peer, channel] = reply.opened_us
         return False
 
-    def is_from_before_shutdown(self, registration: BrokerRegistration | None, reply: Reply) -> bool:
-        """Return whether the broker abandoned this heartbeat and then shut down. Kafka would unfence the broker."""
+
+class LateRequests(NewestConnections):
+    """The checks of a controller of either mode."""
+
+    def is_late_proposal(self, request: Any, reply: Reply) -> bool:
+        """Return whether an AlterPartition may follow its retry, whose refusal has not raised the partition epoch."""
+        return self.is_old(reply, type(request))
+
+    def is_late_envelope(self, request: Any, reply: Reply) -> bool:
+        """Return whether a forwarded request may follow its retry, and so would be executed twice."""
+        return self.is_old(reply, type(request))
+
+    def is_late_heartbeat(self, request: Any, reply: Reply, registration: BrokerRegistration | None) -> bool:
+        """Return whether a heartbeat is from before the broker's shutdown. It would unfence the broker."""
         has_shut_down = registration is not None and registration.fenced and registration.in_controlled_shutdown
-        return has_shut_down and reply.is_abandoned
+        return self.is_old(reply, type(request)) and has_shut_down

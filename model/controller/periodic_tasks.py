@@ -50,7 +50,7 @@ class PeriodicTasks:
         self._run = run
         #: The image's next offset if nothing was appended since the last no-op was due.
         self._idle_offset = -1
-        self._skips_busy_no_ops = config.skips_busy_no_ops
+        self._skips_busy_no_ops = config.skips_busy_no_ops and config.takes_shortcuts
         self._timers: dict[str, Timer] = {}
         self._tasks = [
             PeriodicTask(

@@ -112,6 +112,7 @@ class QuorumController:
         self.is_active, self.controller_epoch = False, NOT_ACTIVE
         self.next_write_offset = -1
         self._leader_change = (NOT_ACTIVE, -1)
+        self._known_epoch = -1
         self._fails_next = False
         self._can_roll_back = True
         self._snapshots = SnapshotSchedule(node, config, raft)
@@ -162,7 +163,8 @@ class QuorumController:
 
     def handle_broker_heartbeat(self, request: BrokerHeartbeatRequest, reply: Reply) -> None:
         """Queue a heartbeat. It times out if it waits for more than half the heartbeat interval."""
-        if self._late.is_from_before_shutdown(self.image.brokers.get(request.broker_id), reply):
+        if self._late.is_late_heartbeat(request, reply, self.image.brokers.get(request.broker_id)):
+            reply.reject()
             return
         now_us = self._node.now_us
         if self.is_active:
@@ -171,7 +173,9 @@ class QuorumController:
         self.queue.append(self._write, BrokerHeartbeatResponse, reply, self._process_heartbeat, request, deadline_us)
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
-        if not self._late.is_overtaken(request, reply):
+        if self._late.is_late_proposal(request, reply):
+            reply.reject()
+        else:
             self.queue.append(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
@@ -186,9 +190,9 @@ class QuorumController:
 
     def handle_envelope(self, request: EnvelopeRequest, reply: Reply) -> None:
         """Handle an admin request that a broker has authorised and forwarded."""
-        if self.is_abandoned(reply):
-            return
-        if request.request.operation in _RAFT_OPERATIONS:
+        if self._late.is_late_envelope(request, reply):
+            reply.reject()
+        elif request.request.operation in _RAFT_OPERATIONS:
             self._handle_raft_request(request.request, reply)
         else:
             self.queue.append(self._write, AdminResponse, reply, self._admin.forwarded, request.request)
@@ -197,21 +201,20 @@ class QuorumController:
         """Pass a request to the Raft replica, bypassing the event queue (ControllerApis.handleRaftRequest).
 
         NOT_CONTROLLER, the error of DescribeQuorum, makes a broker look for the current controller.
-        NOT_LEADER_OR_FOLLOWER, the error of a voter change, does not (RequestChannel.shouldReturnNotController). The
-        address of a new voter comes from that controller's properties file.
+        NOT_LEADER_OR_FOLLOWER, the error of a voter change, does not (RequestChannel.shouldReturnNotController).
         """
         if request.operation == "describe-quorum":
-            reply.send(AdminResponse(None if self._raft.state == LEADER else errors.NOT_CONTROLLER))
+            reply.send(self._describe_quorum() if self._raft.state == LEADER else AdminResponse(errors.NOT_CONTROLLER))
             return
-        node_id = request.arguments["node_id"]
-        node = self._node.network.nodes.get(node_id)
-        voter = Voter(node_id, request.arguments["directory_id"], "" if node is None else node.address)
+        arguments = request.arguments
+        voter = Voter(arguments["node_id"], arguments["directory_id"], arguments.get("address", ""))
         change = self._raft.add_voter if request.operation == "add-controller" else self._raft.remove_voter
         change(voter, _answer_change, reply)
 
-    def is_abandoned(self, reply: Reply) -> bool:
-        """Return whether the broker has closed the connection and may have retried. Kafka has no such check."""
-        return reply.is_abandoned
+    def _describe_quorum(self) -> AdminResponse:
+        raft = self._raft
+        quorum = {"leader_id": self._node.node_id, "leader_epoch": raft.epoch, "high_watermark": raft.high_watermark}
+        return AdminResponse(None, {**quorum, "end_offsets": raft.voter_end_offsets})
 
     def _register_broker(self, request: BrokerRegistrationRequest) -> Result:
         return self.cluster.register_broker(request, self.next_write_offset, self._node.now_us)
@@ -233,6 +236,9 @@ class QuorumController:
         self.queue.append(self._on_load_snapshot, snapshot_id, entries)
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
+        if epoch > self._known_epoch:
+            self._known_epoch = epoch
+            self._late.distrust_before(self._node.now_us)
         self.queue.append(self._on_leader_change, leader_id, epoch)
 
     # --- operations -----------------------------------------------------------------------------------------------
@@ -351,7 +357,6 @@ class QuorumController:
         self._can_roll_back = True
         self.next_write_offset = self._raft.next_offset
         self.cluster.activate(self._node.now_us)
-        self._late.note_claim()
         led_epoch, epoch_start_offset = self._leader_change
         value = {
             "next_offset": self.image.next_offset,

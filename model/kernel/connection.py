@@ -39,9 +39,9 @@ class Reply:
         return self.connection.client.node_id
 
     @property
-    def is_abandoned(self) -> bool:
-        """Whether the requester has closed the connection since it sent the request."""
-        return not self.connection.alive
+    def opened_us(self) -> int:
+        """When the server accepted the connection. A client opens its next one only after it has closed this one."""
+        return self.connection.opened_us
 
     def send(self, response: Any) -> None:
         """Send the response. The caller must not change it afterwards."""
@@ -53,6 +53,11 @@ class Reply:
     def discard(self) -> None:
         """Send no response, on purpose: the requester has replaced this request by a later one."""
         self.connection.unanswered.pop(self.correlation, None)
+
+    def reject(self) -> None:
+        """Send no response, and close the connection."""
+        self.discard()
+        self.hang_up()
 
     def go_idle(self, wait_us: int, on_wake: OnWake, *context: Any) -> IdlePoll | None:
         """Turn the request into an idle long poll (see `long_poll`). Return None if that is not possible now.
@@ -69,7 +74,7 @@ class Reply:
             connection.transmit(TO_CLIENT, (MESSAGE, message))
 
     def hang_up(self) -> None:
-        """Close the stream. The client first receives all messages that were pushed before."""
+        """Close the connection. The client first receives all messages that were pushed before."""
         connection = self.connection
         if connection.alive:
             connection.transmit(TO_CLIENT, (END, None))
@@ -164,6 +169,7 @@ class Connection(Transport):
         client, server = self.client, self.server
         if (
             self.on_idle_end is None
+            or not self.links.allows_idle_polls
             or correlation != self.correlation
             or correlation not in self.pending
             or not self.alive

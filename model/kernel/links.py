@@ -47,6 +47,7 @@ class Links:
         "_retransmissions_us",
         "_simulation",
         "_waiting",
+        "allows_idle_polls",
         "cuts",
         "extra_latency_us",
         "idle_polls",
@@ -75,6 +76,7 @@ class Links:
         self._pairs: dict[Link, Pair] = {}
         #: link -> the connections, each with a direction, that wait for its cut to end. Oldest first.
         self._waiting: dict[Link, dict[Sender, int]] = {}
+        self.allows_idle_polls = simulation.takes_shortcuts
         #: The idle long polls, oldest first.
         self.idle_polls: dict[IdlePoll, None] = {}
 

@@ -214,6 +214,16 @@ class Node(Process):
         """
         self.network.request(self, destination, channel, request, timeout_us, callback, context, on_idle_end)
 
+    def request_at(
+        self, destination: int, address: str, channel: str, request: Any, timeout_us: int, *call: Any
+    ) -> None:
+        """Like `request`, to an address. It times out if the node is not there. call: the callback and its context."""
+        node = self.network.nodes.get(destination)
+        if node is not None and node.address == address:
+            self.request(destination, channel, request, timeout_us, *call)
+        else:
+            self.schedule(timeout_us, call[0], None, *call[1:])
+
     def send(self, destination: int, channel: str, request: Any) -> None:
         """Send a request that has no response (acks=0)."""
         self.network.request(self, destination, channel, request, 0, None, (), None)

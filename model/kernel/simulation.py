@@ -37,11 +37,24 @@ class Physics:
 
 
 class Simulation:
-    """One run. The nemesis sets `failpoint_hook(name, node id)` if a fault waits for a failpoint."""
+    """One run. The nemesis sets `failpoint_hook(name, node id)` if a fault waits for a failpoint.
 
-    __slots__ = ("_disks", "_shared", "failpoint_hook", "physics", "recorder", "scheduler", "streams")
+    takes_shortcuts: the model may skip work for speed. docs/explanation/what-is-modelled.md lists each such place.
+    """
 
-    def __init__(self, seed: int, physics: Physics, recorder: Recorder) -> None:
+    __slots__ = (
+        "_disks",
+        "_shared",
+        "failpoint_hook",
+        "physics",
+        "recorder",
+        "scheduler",
+        "streams",
+        "takes_shortcuts",
+    )
+
+    def __init__(self, seed: int, physics: Physics, recorder: Recorder, takes_shortcuts: bool = True) -> None:
+        self.takes_shortcuts = takes_shortcuts
         self.physics = physics
         self.recorder = recorder
         self.scheduler = Scheduler()

@@ -37,6 +37,7 @@ class Transport:
 
     alive: the connection is open, so data can be sent.
     lost: no more data can arrive.
+    opened_us: when the handshake reached the server.
     routes: the directed link for each direction.
     """
 
@@ -51,6 +52,7 @@ class Transport:
         "client_incarnation",
         "links",
         "lost",
+        "opened_us",
         "routes",
         "server",
         "server_incarnation",
@@ -65,6 +67,7 @@ class Transport:
         self.routes, self._random_bits = links.between(client.node_id, server.node_id)
         self.alive = True
         self.lost = False
+        self.opened_us = -1
         self._last_arrival_us = [0, 0]
         self._held: tuple[list[Item], list[Item]] = ([], [])
         self._held_since_us = [0, 0]
@@ -107,7 +110,7 @@ class Transport:
         if not server.running:
             self.refuse(round_trip_us)
             return
-        self.server_incarnation = server.incarnation
+        self.server_incarnation, self.opened_us = server.incarnation, now_us + one_way_us
         self._last_arrival_us[TO_SERVER] = now_us + round_trip_us + one_way_us
         if retries:
             held.pop(0)

@@ -214,11 +214,8 @@ class ReplicaCore:
 
     def _ask_voter(self, voter: Voter, request: Any, callback: Then, *args: Any) -> None:
         """Send a request to a voter's recorded address. If the voter is not at that address, the request times out."""
-        timeout_us, node = self.config.controller_quorum_request_timeout_us, self.node.network.nodes.get(voter.node_id)
-        if node is not None and node.address == voter.address:
-            self.node.request(voter.node_id, CHANNEL, request, timeout_us, callback, *args)
-        else:
-            self.node.schedule(timeout_us, callback, None, *args)
+        timeout_us = self.config.controller_quorum_request_timeout_us
+        self.node.request_at(voter.node_id, voter.address, CHANNEL, request, timeout_us, callback, *args)
 
     def is_addressed(self, node_id: int, directory_id: str | None) -> bool:
         """Return whether a request for the voter (node id, directory id) is meant for this replica."""

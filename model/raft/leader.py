@@ -193,14 +193,17 @@ class LeaderRole(ElectionRole):
             self._refuse_fetch(fetch.reply, errors.NOT_LEADER_OR_FOLLOWER)
 
     def _send_begin_quorum_epoch(self) -> None:
-        """Twice per fetch timeout, send BeginQuorumEpoch to the voters that have not fetched since (KAFKA-16926)."""
+        """Twice per fetch timeout, send BeginQuorumEpoch to the other voters (KAFKA-16926).
+
+        A shortcut leaves out those that have fetched since, because they know the epoch.
+        """
         if self.state != LEADER:
             return
         self._note_idle_voters()
         period_us, fetched_us = self.config.controller_quorum_fetch_timeout_us // 2, self._leader.fetched_us
         for node_id in self.other_voters:
             is_fetching = node_id in fetched_us and self.node.now_us - fetched_us[node_id] < period_us
-            if not is_fetching or self.node.network.nodes[node_id].wall_offset_us:
+            if not is_fetching or not self.node.simulation.takes_shortcuts:
                 voter = self._voter(node_id)
                 request = messages.BeginQuorumEpochRequest(self.node_id, self.epoch, node_id, voter.directory_id)
                 self._ask_voter(voter, request, self._on_quorum_response)
@@ -359,20 +362,26 @@ class LeaderRole(ElectionRole):
         if diverging is not None or snapshot_id is not None:
             self._answer_fetch(reply, (), self._leader.high_watermark, diverging, snapshot_id)
             return
-        if not reply.connection.alive:
-            # This stale fetch lowers the follower's offset. Wake the idle polls, so that a newer fetch corrects it.
-            self.thread.node.network.links.wake()
-        self._note_valid_fetch(request)
         leader = self._leader
+        last_connection, last_high_watermark = leader.last_response.get(request.replica_id, (None, None))
+        if last_connection is not reply.connection:
+            self._wake_fetches_of(request.replica_id)
+        self._note_valid_fetch(request)
         if request.fetch_offset < self.log.end_offset or request.max_wait_us == 0:
             self._answer_fetch(reply, self._read(request), leader.high_watermark)
         else:
             fetch = ParkedFetch(request, reply, leader.high_watermark)
             self._parked[fetch] = None
-            if leader.last_response.get(request.replica_id) == (reply.connection, leader.high_watermark):
+            if last_connection is reply.connection and last_high_watermark == leader.high_watermark:
                 fetch.idle_poll = reply.go_idle(request.max_wait_us, self._on_wake, fetch)
             if fetch.idle_poll is None:
                 fetch.timer = self.thread.schedule(request.max_wait_us, self._time_out_parked, fetch)
+
+    def _wake_fetches_of(self, replica_id: int) -> None:
+        """A late fetch on an old connection lowers the replica's offset. Its next fetch must correct that."""
+        for fetch in self._parked:
+            if fetch.idle_poll is not None and fetch.request.replica_id == replica_id:
+                fetch.idle_poll.wake()
 
     def _begin_round(self, fetch: ParkedFetch) -> None:
         """Wake an idle poll whose next request arrives now, and sees a new high watermark."""
@@ -441,7 +450,7 @@ class LeaderRole(ElectionRole):
         diverging: EpochEnd | None = None,
         snapshot_id: messages.SnapshotId | None = None,
     ) -> None:
-        self._leader.last_response[reply.connection.client.node_id] = reply.connection, high_watermark
+        self._leader.last_response[reply.peer] = reply.connection, high_watermark
         reply.send(
             messages.RaftFetchResponse(
                 None, self.leader_id, self.epoch, high_watermark, batches, diverging, snapshot_id

@@ -81,6 +81,10 @@ class MetadataQuorum(Protocol):
     def next_offset(self) -> int:
         """The offset that the next appended record gets."""
 
+    @property
+    def voter_end_offsets(self) -> dict[int, int]:
+        """The log end offset of each voter as this leader knows it, or -1."""
+
     def register(self, listener: RaftListener) -> None:
         """Notify `listener` of commits, snapshots and leader changes."""
 

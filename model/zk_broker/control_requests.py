@@ -3,7 +3,7 @@
 Every request must pass two checks. Its broker epoch must not be older than this incarnation's (KIP-380), and its
 controller epoch must not be older than any that this process has accepted. LeaderAndIsr and StopReplica are then
 checked per partition, by topic id and leader epoch. The caller of these checks records which requests were accepted or
-fenced. Requests whose connection the controller has closed are dropped.
+fenced. A request is dropped if a newer connection of its controller has overtaken it (see `controller.late_requests`).
 
 Requests are handled one at a time (replicaStateChangeLock). As in Kafka, a request with a new partition blocks all
 others until the topic's configuration is read from ZooKeeper.
@@ -18,6 +18,7 @@ from typing import Any
 
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.controller.late_requests import NewestConnections
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.process import WorkQueue
@@ -66,6 +67,7 @@ class ControlRequests:
         self._own = (-1, 0)
         self._before: dict[str, list[int] | None] | None = None
         self._queue: deque[tuple[Callable[..., None], Any, Reply]] = deque()
+        self._connections = NewestConnections()
         self.controller_epoch = 0
 
     def open(self) -> None:
@@ -88,7 +90,8 @@ class ControlRequests:
         self._enqueue(self._stop_replica, request, reply)
 
     def _enqueue(self, handler: Callable[..., None], request: Any, reply: Reply) -> None:
-        if self.is_abandoned(reply):
+        if self.is_late(reply):
+            reply.reject()
             return
         self._queue.append((handler, request, reply))
         if len(self._queue) == 1:
@@ -102,9 +105,9 @@ class ControlRequests:
 
     # --- guards -------------------------------------------------------------------------------------------------------
 
-    def is_abandoned(self, reply: Reply) -> bool:
-        """Whether the controller has closed the connection, and may have sent newer requests. Kafka does not check."""
-        return reply.is_abandoned
+    def is_late(self, reply: Reply) -> bool:
+        """Whether a request has come on a newer connection of this controller. Kafka does not check."""
+        return self._connections.is_old(reply)
 
     def first_controller_epoch(self, written: int) -> int:
         """Return the lowest controller epoch that a new process accepts: the one stored in ZooKeeper.

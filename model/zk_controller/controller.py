@@ -129,7 +129,9 @@ class ZkController:
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
         failed = partial(_answer_error, reply.send, AlterPartitionResponse)
-        if not self._late.is_overtaken(request, reply):
+        if self._late.is_late_proposal(request, reply):
+            reply.reject()
+        else:
             self.parts.events.put(self.isrs.on_alter_partition, request, reply, failed=failed)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
@@ -224,7 +226,7 @@ class ZkController:
         """Plan: the start-up steps of a new active controller (onControllerFailover)."""
         store, events, parts = self.parts.zk, self.parts.events, self.parts
         self.failovers += 1
-        self._late.note_claim()
+        self._late.distrust_before(self._node.now_us)
         store.ask([zk.GetDataOp(znodes.FEATURE)], self._ensure_feature)
         if self.must_register_handlers():
             events.do(self.register_handlers)

@@ -97,7 +97,7 @@ class KafkaZkClient:
     """
 
     def __init__(self, node: Node, max_in_flight: int, make_session: Callable[["KafkaZkClient"], ZkSession]) -> None:
-        self._node = node
+        self.node = node
         self._max_in_flight = max_in_flight
         self._make_session = make_session
         self._session = make_session(self)

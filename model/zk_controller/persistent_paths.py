@@ -1,6 +1,6 @@
 """The znodes that every broker creates, if missing, before it registers (KafkaZkClient.createTopLevelPaths).
 
-A simplification: Kafka tries to create each path at every start, and ZooKeeper logs each failed attempt. The model
+Kafka tries to create each path at every start, and ZooKeeper logs each failed attempt. As a shortcut, the model
 lists the parents, and creates the missing paths in one multi. The resulting znodes are the same.
 """
 
@@ -17,7 +17,15 @@ _PARENTS = tuple(dict.fromkeys(map(parent_of, PERSISTENT_PATHS)))
 
 def create_persistent_paths(client: KafkaZkClient, callback: Callable[..., None], *context: Any) -> None:
     """Create the missing paths, then call `callback(error or None, *context)`."""
-    client.request_all([zk.GetChildrenOp(parent) for parent in _PARENTS], _on_listed, client, callback, context)
+    if client.node.simulation.takes_shortcuts:
+        client.request_all([zk.GetChildrenOp(parent) for parent in _PARENTS], _on_listed, client, callback, context)
+    else:
+        client.request_all([zk.CreateOp(path, None) for path in PERSISTENT_PATHS], _on_tried, callback, context)
+
+
+def _on_tried(outcomes: list[ZkOutcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:
+    errors = (outcome.result.error for outcome in outcomes)
+    callback(next((error for error in errors if error not in (None, zk.NODEEXISTS)), None), *context)
 
 
 def _on_listed(

@@ -89,8 +89,8 @@ class Replica:
     def _next_snapshot_distance(self) -> int:
         """Return the number of transactions until the next snapshot.
 
-        It is random between snapCount / 2 and snapCount, so that servers do not all take snapshots at once. It is
-        larger for a large tree, because copying the tree slows the simulation down.
+        It is random between snapCount / 2 and snapCount, so that servers do not all take snapshots at once. As a
+        shortcut it is larger for a large tree, because copying the tree slows the simulation down.
         """
-        half = max(1, self.config.snap_count // 2, self.tree.size // 10)
+        half = max(1, self.config.snap_count // 2, self.tree.size // 10 if self.node.simulation.takes_shortcuts else 0)
         return half + self._random.below(half)

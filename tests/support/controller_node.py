@@ -111,7 +111,7 @@ class CapturedReply(Reply):
 
     __slots__ = ("responses",)
 
-    is_abandoned = False
+    peer, opened_us = 0, 1 << 62  # one connection, which is newer than any epoch
     correlation = -1
 
     def __init__(self) -> None:

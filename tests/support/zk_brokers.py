@@ -131,7 +131,7 @@ class CapturedReply(Reply):
     """Keeps the response instead of sending it."""
 
     __slots__ = ("responses",)
-    is_abandoned = False
+    peer, opened_us = 0, 1 << 62  # one connection, which is newer than any epoch
     correlation = -1
 
     def __init__(self) -> None:

@@ -3,7 +3,6 @@
 from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.partitions import METADATA_TOPIC, Named, by_topic
-from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse
 
@@ -22,16 +21,15 @@ def handle(call: Call) -> None:
 
 
 def _respond(call: Call, response: AdminResponse) -> None:
-    leader = call.node.network.nodes.get(call.broker.controller_id())
-    raft = leader.raft if isinstance(leader, KafkaNode) else None
-    if response.error is not None or raft is None or not raft.is_leader:
-        call.respond(error_code=response.error or errors.NOT_LEADER_OR_FOLLOWER)
+    if response.error is not None:
+        call.respond(error_code=response.error)
         return
-    voters = [{"replica_id": voter, "log_end_offset": offset} for voter, offset in raft.voter_end_offsets.items()]
+    quorum = response.result
+    voters = [{"replica_id": voter, "log_end_offset": offset} for voter, offset in quorum["end_offsets"].items()]
     partition = {
-        "leader_id": raft.node_id,
-        "leader_epoch": raft.epoch,
+        "leader_id": quorum["leader_id"],
+        "leader_epoch": quorum["leader_epoch"],
         "current_voters": voters,
-        "high_watermark": -1 if raft.high_watermark is None else raft.high_watermark,
+        "high_watermark": -1 if quorum["high_watermark"] is None else quorum["high_watermark"],
     }
     call.respond(topics=[{"topic_name": METADATA_TOPIC, "partitions": [partition]}])

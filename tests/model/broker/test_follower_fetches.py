@@ -1,4 +1,4 @@
-"""A late, abandoned fetch does not replace the follower's parked fetch."""
+"""A late fetch does not replace the follower's parked fetch."""
 
 from collections.abc import Callable
 from types import SimpleNamespace
@@ -12,12 +12,12 @@ _REQUEST = FollowerFetchRequest(replica_id=2, replica_epoch=7, max_wait_us=50_00
 
 
 class _Reply:
-    """A fake reply. It is abandoned if the follower has closed the connection."""
+    """A fake reply. opened_us: when its connection was accepted."""
 
     connection = None
 
-    def __init__(self, is_abandoned: bool = False) -> None:
-        self.is_abandoned = is_abandoned
+    def __init__(self, opened_us: int = 5) -> None:
+        self.opened_us = opened_us
         self.answers: list[Any] = []
 
     def go_idle(self, wait_us: int, on_wake: Callable[..., None], *context: Any) -> None:
@@ -50,7 +50,7 @@ def _answered_after(second: _Reply) -> _Reply:
 
 
 def test_the_fetch_that_waits_is_answered_though_an_older_one_arrives() -> None:
-    assert len(_answered_after(_Reply(is_abandoned=True)).answers) == 1
+    assert len(_answered_after(_Reply(opened_us=4)).answers) == 1
 
 
 def test_the_next_fetch_takes_the_place_of_the_one_that_waits() -> None:
