@@ -397,9 +397,10 @@ class DuringFaults(DeadlineChecker):
             yield needs._replace(extra_us=needs.extra_us + self._limits_us["brokers"]) if is_stale else needs
 
     def _commit_needs(self, clock: Clock) -> Iterable[Needs]:
-        metadata, leader = self.state.metadata, self._leaders[clock.key]
+        metadata = self.state.metadata
         if clock.key not in metadata.partitions:  # a leader may append before it learns that its topic is deleted
             return ()
+        leader = self._leaders[clock.key]
         followers = [member for member in self._online_isr(clock.key) if member != leader.node]
         # The minimum may have risen since the leader last reported it.
         wanted = int(metadata.setting(topic_of(clock.key), "min.insync.replicas", "1"))
