@@ -158,12 +158,18 @@ class QuorumController:
 
     # --- requests -------------------------------------------------------------------------------------------------
 
+    @property
+    def _leads(self) -> bool:
+        """Whether this node leads the quorum. If not, it executes no request, so a late one does no harm."""
+        return self._raft.state == LEADER
+
     def handle_broker_registration(self, request: BrokerRegistrationRequest, reply: Reply) -> None:
         self.queue.append(self._write, BrokerRegistrationResponse, reply, self._register_broker, request)
 
     def handle_broker_heartbeat(self, request: BrokerHeartbeatRequest, reply: Reply) -> None:
         """Queue a heartbeat. It times out if it waits for more than half the heartbeat interval."""
-        if self._late.is_late_heartbeat(request, reply, self.image.brokers.get(request.broker_id)):
+        registration = self.image.brokers.get(request.broker_id)
+        if self._leads and self._late.is_late_heartbeat(request, reply, registration):
             reply.reject()
             return
         now_us = self._node.now_us
@@ -173,7 +179,7 @@ class QuorumController:
         self.queue.append(self._write, BrokerHeartbeatResponse, reply, self._process_heartbeat, request, deadline_us)
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
-        if self._late.is_late_proposal(request, reply):
+        if self._leads and self._late.is_late_proposal(request, reply):
             reply.reject()
         else:
             self.queue.append(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
@@ -190,7 +196,7 @@ class QuorumController:
 
     def handle_envelope(self, request: EnvelopeRequest, reply: Reply) -> None:
         """Handle an admin request that a broker has authorised and forwarded."""
-        if self._late.is_late_envelope(request, reply):
+        if self._leads and self._late.is_late_envelope(request, reply):
             reply.reject()
         elif request.request.operation in _RAFT_OPERATIONS:
             self._handle_raft_request(request.request, reply)
@@ -204,7 +210,7 @@ class QuorumController:
         NOT_LEADER_OR_FOLLOWER, the error of a voter change, does not (RequestChannel.shouldReturnNotController).
         """
         if request.operation == "describe-quorum":
-            reply.send(self._describe_quorum() if self._raft.state == LEADER else AdminResponse(errors.NOT_CONTROLLER))
+            reply.send(self._describe_quorum() if self._leads else AdminResponse(errors.NOT_CONTROLLER))
             return
         arguments = request.arguments
         voter = Voter(arguments["node_id"], arguments["directory_id"], arguments.get("address", ""))

@@ -1,4 +1,4 @@
-"""LATE-CONTROL-REQUEST: a request that the controller has abandoned arrives after a network partition heals."""
+"""LATE-CONTROL-REQUEST: a request on a stalled connection arrives after a newer one of the controller."""
 
 from typing import Any
 
@@ -17,12 +17,14 @@ from fencepost.model.protocol.zk_controller import (
 
 
 def arrive_late(live: LiveZkCluster, request_type: Any, *content: Any) -> None:
-    """Send broker 1 a controller request over an open connection, and abandon it before it arrives."""
+    """Send broker 1 a controller request that stalls until a request on a new connection was answered."""
     broker = live.broker(1)
-    epochs = broker.control.controller_epoch, broker.registrar.broker_epoch
-    live.cluster.cut(HAND_ID, 1)
-    assert live.ask(1, request_type(live.controller_id, *epochs, *content), 100 * MS) is None
-    live.cluster.uncut(HAND_ID, 1)
+    sender = live.controller_id, broker.control.controller_epoch, broker.registrar.broker_epoch
+    live.ask(1, StopReplicaRequest(*sender, ()))
+    live.cluster.network.hold(HAND_ID, 1)
+    assert live.ask(1, request_type(*sender, *content), 100 * MS) is None
+    assert live.ask(1, StopReplicaRequest(*sender, ())).error is None
+    live.cluster.network.release(HAND_ID, 1)
     live.run(SECOND)
 
 

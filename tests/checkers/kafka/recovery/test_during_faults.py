@@ -386,6 +386,15 @@ def test_nothing_is_due_for_a_deleted_topic(appends_first: bool, with_broker: bo
     assert checked(history).verdict == "valid"
 
 
+def test_the_leader_of_a_deleted_topic_may_append_and_stop() -> None:
+    history = led_by_11()
+    history.applied(1, 100, "deleted", (99, "RemoveTopicRecord", {"topic_id": "t"}))
+    appends(history, 2 * SECOND)
+    history.observe("node-stopped", 11, {"how": "kill"}, at_us=3 * SECOND)
+    assert found(history, 60 * SECOND) == []
+    assert checked(history).verdict == "valid"
+
+
 @pytest.mark.parametrize(("high_watermark", "broken"), [(8, []), (7, ["CommitBoundedTime"])])
 def test_a_commit_ends_the_time_limit(high_watermark: int, broken: list[str]) -> None:
     history = led_by_11()
