@@ -140,6 +140,7 @@ TRAITS: dict[str, Trait] = {
     "throttle": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
     "stale-metadata": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
     "close-idle": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
+    "expire-login": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
 }
 
 

@@ -21,7 +21,7 @@ from fencepost.nemesis.core.targets import is_topic
 SYNTAX = "KIND [TARGET] [FIELD=VALUE ...] [for DURATION]"
 #: The duration of a fault that lasts until it is healed.
 _UNTIL_HEALED = "24h"
-#: Clients do not log in, so an authorizer would refuse them all.
+#: A file has no ACLs, so its authorizer would refuse all clients.
 _AUTHORIZATION = ("authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found")
 _LONGEST_S = 365 * 86_400
 

@@ -1,6 +1,7 @@
 """A simulated cluster that real Kafka clients connect to, with its faults and the verdict about those clients."""
 
 import contextlib
+import copy
 import re
 import secrets
 import time
@@ -14,11 +15,14 @@ from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.application import arguments
 from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.application.checking_commands import CheckingCommands
+from fencepost.harness.application.control import routes_of
+from fencepost.harness.application.control_port import ControlPort
 from fencepost.harness.application.course import Course, Outputs
 from fencepost.harness.application.instances import RUN_DIR, Command, Supervisor
 from fencepost.harness.application.output_tail import LINES
 from fencepost.harness.application.profile import timeouts_us_of
 from fencepost.harness.application.scenarios import SCENARIOS, Layout, Occurrence
+from fencepost.harness.application.security import GivenUsers, Security, read_users, why_shut_out
 from fencepost.harness.application.topic_access import Data, Headers, Record, Writer, new_record, read_topic
 from fencepost.harness.application.verdict import ApplicationResult, check_application
 from fencepost.harness.application.watch import ProgressWatch
@@ -29,6 +33,7 @@ from fencepost.harness.schedules.stored_schedule import is_generated
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import check_shape
 from fencepost.harness.wire.contents import ContentSpec
+from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.server import LOOPBACK, WireServer
 from fencepost.harness.wire.spec import wire_spec
@@ -65,6 +70,8 @@ class LiveCluster:
     verify, input_ids, output_ids: command lines, as for `fencepost exec`. timeout: how long each may run.
     store: where `assert_valid` stores a run that is not valid. records: store what the clients sent, for a replay.
     host, port, advertised_host, controllers, zookeepers, combined, strict, first_broker_id: as for `fencepost cluster`.
+    users: a mapping from names to passwords, or texts as for `--user`. With any, clients must log in with SASL.
+    tls: clients must use TLS, and trust `ca_file`. client_certs: they must also show `client_cert_file`.
     directory: the value of FENCEPOST_RUN_DIR for the commands.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
@@ -102,6 +109,9 @@ class LiveCluster:
         strict: bool = False,
         first_broker_id: int = 1,
         directory: Path | str | None = None,
+        users: GivenUsers = (),
+        tls: bool = False,
+        client_certs: bool = False,
     ) -> None:
         if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
             raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
@@ -142,7 +152,18 @@ class LiveCluster:
         related = (topic for pipeline in self.course.pipelines for side in pipeline for topic in side.split(","))
         contents = ContentSpec(secrets.token_hex(16), key, tuple(filter(None, related)), has_bodies=True)
         run = replace(spec.run, bugs=bugs, shape=shape, excuses=not strict)
-        self.server = WireServer(replace(spec, run=run, contents=contents), host, port, advertised_host)
+        users = read_users(users)
+        spec = replace(spec, run=run, contents=contents, users=users.passwords)
+        self.server = WireServer(spec, host, port, advertised_host)
+        with contextlib.ExitStack() as opened:
+            opened.callback(self.server.stop)
+            self.security = Security(users, tls, client_certs, (host, advertised_host or host))
+            opened.callback(self.security.close)
+            self._control = ControlPort(routes_of(self, self.server.locked))
+            opened.callback(self._control.close)
+            self._closing = opened.pop_all()
+        self.server.authority = self.security.authority
+        self.variables |= {**self.security.variables, "FENCEPOST_CONTROL_URL": self.control_url}
         self.store, self.keeps_records = Path(store), records
         #: The caller's reasons why the run cannot be valid.
         self.gaps: list[str] = []
@@ -155,6 +176,7 @@ class LiveCluster:
 
     def __enter__(self) -> Self:
         self.server.start()
+        self._control.start()
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
@@ -166,6 +188,26 @@ class LiveCluster:
     def bootstrap_servers(self) -> str:
         """The value of bootstrap.servers. `servers_of` has those of further instances."""
         return self.servers_of(0)
+
+    @property
+    def ca_file(self) -> str | None:
+        """The path of the certificate that clients must trust, in PEM; None without TLS."""
+        return self.security.fields.get("ca_file")
+
+    @property
+    def client_cert_file(self) -> str | None:
+        """The path of a client's key and certificate, in PEM; None without `client_certs`."""
+        return self.security.fields.get("client_cert_file")
+
+    @property
+    def control_url(self) -> str:
+        """The address of the control port, with its token."""
+        return self._control.url
+
+    @property
+    def has_processes(self) -> bool:
+        """Whether an application was started, so that faults can kill it."""
+        return bool(self._supervisors)
 
     @property
     def has_unchecked_faults(self) -> bool:
@@ -279,7 +321,7 @@ class LiveCluster:
         Each has `key`, `value`, `headers`, `partition` and `offset`. Raises InputError if a leader stays missing.
         """
         if self._has_ended:
-            self._recover()
+            self._recover(self.server.execution)
         return read_topic(self.server, topic)
 
     # --- the application ----------------------------------------------------------------------------------------------
@@ -363,16 +405,37 @@ class LiveCluster:
             else:
                 self.course.input_ids = None
         finally:
-            self.server.stop()
+            self._closing.close()
 
     def result(self, watch: ProgressListener = NO_PROGRESS) -> ApplicationResult:
         """Stop the cluster, let it recover in virtual time, and check what the clients did. Close your own first."""
         if self.last_result is None:
             self.stop(watch)
-            self.course.gaps += [*(Gap(GapKind.NOT_CHECKED, gap) for gap in self.gaps), *self._wire_gaps()]
-            self._recover()
+            self.course.gaps += self._wire_gaps(self.course)
+            self._recover(self.server.execution)
             self.last_result = check_application(self.server.execution, self.course, self.server.lag, watch)
         return self.last_result
+
+    def result_so_far(self) -> ApplicationResult:
+        """Check a replay of the run as if it ended now. The cluster goes on. Raises InputError if it has stopped.
+
+        The checking commands and the comparison with a baseline need the real end, so it is never valid with those.
+        """
+        self._require_running("it has no verdict so far")
+        with self.server.locked() as running:
+            recording, context = running.recording, running.context
+            course = copy.deepcopy(replace(self.course, input_ids=None, baseline=None))
+            course.ended_us, course.was_stopped = running.cluster.now_us, course.must_catch_up or course.is_service
+            self._note_requests(course, running)
+            course.gaps += self._wire_gaps(course)
+            at_sockets = context.gaps.copy(), context.refused.copy(), context.shut_out.copy()
+        if self._commands or self.course.baseline is not None:
+            course.gaps.append(Gap(GapKind.UNFINISHED, "the checking commands and the baseline count only at the end"))
+        replay = WireExecution.replaying(recording)
+        replay.run_until(course.ended_us)
+        replay.context.gaps, replay.gateway.refused, replay.context.shut_out = at_sockets
+        self._recover(replay)
+        return check_application(replay, course, self.server.lag)
 
     def assert_valid(self) -> None:
         """Raise AssertionError unless `result` is valid. The message has the violations and the stored run."""
@@ -402,8 +465,11 @@ class LiveCluster:
         if supervisors or self._commands:
             time.sleep(_DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
-            course.doubt = course.doubt or self._unavailable()
-            course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
+            self._note_requests(course, execution)
+
+    def _note_requests(self, course: Course, execution: WireExecution) -> None:
+        course.doubt = course.doubt or self._unavailable()
+        course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
 
     @property
     def _aftermath_us(self) -> int:
@@ -422,8 +488,7 @@ class LiveCluster:
         self.course.gaps.append(Gap(GapKind.NOT_CHECKED, "the cluster did not recover, so no checking command was run"))
         return False
 
-    def _recover(self) -> None:
-        execution = self.server.execution
+    def _recover(self, execution: WireExecution) -> None:
         if self.server.error is None and not execution.is_over:
             execution.run_until(execution.cluster.now_us + self._aftermath_us)
             if execution.injector.outside():  # without that broker, a high watermark may hide acknowledged records
@@ -440,11 +505,14 @@ class LiveCluster:
                 return f"{key} has too few replicas without the broker that stays down"
         return None
 
-    def _wire_gaps(self) -> list[Gap]:
-        execution, lag, gaps = self.server.execution, self.server.lag, []
-        if not self.course.used_apis:
+    def _wire_gaps(self, course: Course) -> list[Gap]:
+        execution, lag = self.server.execution, self.server.lag
+        gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in self.gaps]
+        if (why := why_shut_out(execution, course.used_apis)) is not None:
+            gaps.append(Gap(GapKind.NOT_CHECKED, f"the application could not connect: {why}"))
+        elif not course.used_apis:
             refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
-            advice = "it must use the cluster's bootstrap servers, without TLS or SASL"
+            advice = "it must use the cluster's bootstrap servers"
             gaps.append(Gap(GapKind.NOT_CHECKED, f"the application never connected{refused}; {advice}"))
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
@@ -452,14 +520,14 @@ class LiveCluster:
             injected = injected_faults(execution.recorder.events)
             gaps += [
                 Gap(GapKind.FAULT_MISSED, f"the scenario {name} killed nothing: no started process was running")
-                for name, indexes in self.course.scenarios
+                for name, indexes in course.scenarios
                 if SCENARIOS[name].kills and indexes[0] in injected
             ]
-        elapsed_us = (self.course.ended_us or execution.cluster.now_us) - execution.ready_us + lag.skipped_us
+        elapsed_us = (course.ended_us or execution.cluster.now_us) - execution.ready_us + lag.skipped_us
         if lag.max_us > _MAX_STALL_US or lag.skipped_us > max(_MAX_STALL_US, _MAX_STALLED_SHARE * elapsed_us):
             stall = f"the cluster stood still for {rough_duration(lag.skipped_us)}; run it again with less load"
-            self.course.doubt = f"the machine was too slow to keep time: {stall}"
-            gaps.append(Gap(GapKind.ENVIRONMENT, self.course.doubt))
+            course.doubt = f"the machine was too slow to keep time: {stall}"
+            gaps.append(Gap(GapKind.ENVIRONMENT, course.doubt))
         return gaps
 
 

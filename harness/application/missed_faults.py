@@ -6,6 +6,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.application.course import Course
 from fencepost.harness.application.scenarios import SCENARIOS
+from fencepost.harness.application.security import why_shut_out
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.event import FAULT, INVOKE, Event
@@ -24,6 +25,8 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
         if not unmet.isdisjoint(indexes) or not SCENARIOS[name].has_happened(events)
     ]
     reasons = [f"the scenario {name} did not happen: the application must {SCENARIOS[name].needs}" for name in missed]
+    if why_shut_out(execution, course.used_apis):
+        reasons.clear()  # that is the reason, and has its own gap
     reasons += [
         f"the scenario {name} did not kill the Kafka client, which went on; start the client's own process"
         for name, indexes in course.scenarios

@@ -21,12 +21,18 @@ _SECRET = re.compile(
     re.IGNORECASE,
 )
 
+#: Those of the clusters that are running in this process.
+PASSWORDS: list[str] = []
+#: To hide a shorter one in all that is passed on would garble the output, and give the password away.
+_SHORTEST_HIDDEN = 4
+
 #: Makes a context in which the terminal may be written to.
 Guard = Callable[[], AbstractContextManager[None]]
 
 
 def last_lines(text: str) -> list[str]:
     """Return the last lines that are not blank, of bounded length and without what looks like a secret."""
+    text = _without_passwords(text.encode(errors="replace")).decode(errors="replace")
     lines = [line.rstrip() for line in text.splitlines() if line.strip()][-LINES:]
     return [_SECRET.sub(r"\1\2***", line[: 10 * LINE_LENGTH])[:LINE_LENGTH] for line in lines]
 
@@ -58,6 +64,12 @@ class LinePipe:
         os.close(source)
 
 
+def _without_passwords(data: bytes) -> bytes:
+    for password in sorted(PASSWORDS, key=len, reverse=True):
+        data = data.replace(password.encode(), b"***") if len(password) >= _SHORTEST_HIDDEN else data
+    return data
+
+
 class OutputTail:
     """Two pipes, `stdout` and `stderr`, to give to processes.
 
@@ -84,19 +96,22 @@ class OutputTail:
         return inlet
 
     def _copy(self, source: int, destination: int | None) -> None:
-        """A terminal gets whole lines, because the progress line would erase the start of one."""
-        unfinished, is_terminal = b"", destination is not None and os.isatty(destination)
+        """A terminal gets whole lines, because the progress line would erase the start of one.
+
+        So does every destination while there are passwords, because a read may end inside one.
+        """
+        unfinished, by_lines = b"", destination is not None and (os.isatty(destination) or bool(PASSWORDS))
         while data := os.read(source, _READ_BYTES):
             text = unfinished + data
             end = text.rfind(b"\n") + 1 or (len(text) if len(text) > _READ_BYTES else 0)
             whole, unfinished = text[:end], text[end:]
-            self._take(whole, whole if is_terminal else data, destination)
-        self._take(unfinished, unfinished + b"\n" if is_terminal and unfinished else b"", destination)
+            self._take(whole, whole if by_lines else data, destination)
+        self._take(unfinished, unfinished + b"\n" if by_lines and unfinished else b"", destination)
         os.close(source)
 
     def _take(self, kept: bytes, shown: bytes, destination: int | None) -> None:
         self.lines.extend(last_lines(kept.decode(errors="replace")))
-        if shown and destination is not None:
+        if (shown := _without_passwords(shown)) and destination is not None:
             # The application must not fail because nobody reads our output.
             with self._guard(), contextlib.suppress(OSError):
                 while shown:

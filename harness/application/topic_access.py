@@ -4,7 +4,6 @@ The writer is a minimal idempotent producer (KIP-98). It uses the cluster's sock
 and the recording. It needs only the oldest versions of three requests.
 """
 
-import socket
 import struct
 import threading
 import time
@@ -135,9 +134,10 @@ class Writer:
             instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
         request = struct.pack(">hhi", *api, 0) + _string(OWN_CLIENT_ID) + body
         with (
-            socket.create_connection(self._server.address(instance, broker_id), _ATTEMPT_S) as connection,
+            self._server.connect(instance, broker_id) as connection,
             connection.makefile("rb") as responses,
         ):
+            connection.settimeout(_ATTEMPT_S)
             connection.sendall(struct.pack(">i", len(request)) + request)
             length = int.from_bytes(responses.read(4))
             response = responses.read(length)
@@ -159,14 +159,15 @@ def read_topic(server: WireServer, topic: str) -> list[Record]:
         return [
             record
             for index, log in enumerate(logs)
-            for batch in _without_undecided_and_aborted(log)
+            for batch in without_undecided_and_aborted(log)
             for record in _records_of(execution, index, batch)
         ]
 
     return _patiently(topic, read)
 
 
-def _without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
+def without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
+    """Return the batches whose records a consumer with read_committed gets."""
     kept, is_committed = [], dict[int, bool]()
     for batch in reversed(log):
         if batch.marker is not None:

@@ -145,7 +145,8 @@ class ApplicationResult:
         output.print_verdict(page, data | shown, verbose)
         for label, lines in self._details():
             page.listed(label, lines, 2)
-        page.listed("note", about["notes"], 2)
+        said = {line for line in about["refusals"] if any(line.partition(": ")[2] in gap for gap in gaps)}
+        page.listed("note", [note for note in about["notes"] if note not in said], 2)
         page.listed("checked", ["; ".join(about["checked"]) or "nothing"], 2)
         restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
         page.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], 2)

@@ -17,6 +17,7 @@ from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
+    from fencepost.harness.application.security import Users
     from fencepost.harness.runtime.pool import MakePool
 
 Command = TypeVar("Command", bound=Callable[..., Any])
@@ -99,6 +100,25 @@ BUG = Option(
     Name("id", completion.bug_ids, "KAFKA-1211"),
     "Switch on a known bug of the cluster (see `fencepost bugs`).",
     multiple=True,
+)
+
+
+def _users(context: click.Context, parameter: click.Parameter, texts: tuple[str, ...]) -> "Users | tuple[()]":
+    if not texts or context.resilient_parsing:
+        return ()
+    from fencepost.harness.application.security import read_users
+
+    return read_users(texts)
+
+
+USER = Option(
+    "--user users",
+    click.UNPROCESSED,
+    "Make clients log in with SASL PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; repeatable. NAME alone takes the password "
+    "from FENCEPOST_PASSWORD_NAME, or from FENCEPOST_PASSWORD.",
+    metavar="NAME[:PASSWORD]",
+    multiple=True,
+    callback=_users,
 )
 BOOTSTRAP_SERVER = Option("--bootstrap-server", Text("HOST:PORT,..."), "Use this running cluster.")
 COMMAND_CONFIG = Option("--command-config", PATH, "With --bootstrap-server: TLS and SASL, as for Kafka's own tools.")
@@ -271,8 +291,12 @@ def typed_options(names: Collection[str]) -> str:
 
 
 def typed_command() -> str:
-    """Return the current command as the user gave it."""
-    return shlex.join(["fencepost", *sys.argv[1:]])
+    """Return the current command as the user gave it, without the passwords of --user."""
+    words, context = sys.argv[1:], click.get_current_context(silent=True)
+    users = context and context.params.get(USER.name)
+    for name, password in sorted(users.passwords.items(), key=lambda user: -len(user[1])) if users else ():
+        words = [word.replace(f"{name}:{password}", name).replace(password, "***") for word in words]
+    return shlex.join(["fencepost", *words])
 
 
 # --- simulated runs ---------------------------------------------------------------------------------------------------

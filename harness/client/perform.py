@@ -1,7 +1,7 @@
 """One run of a driver, as a campaign against an application performs it."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -60,6 +60,8 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     assert isinstance(plan, ClientPlan)
     jobs = jobs_of(run.seed, plan.library.unsupported, plan.properties)
     with new_cluster(plan, run._replace(instances=len(jobs))) as cluster:
+        plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
+        jobs = [job | {"properties": plan.properties} for job in jobs]
         watch.begin("running")
         cluster.end_setup()
         cluster.inject(*map(_until_healed, run.faults))

@@ -14,7 +14,7 @@ from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import phases
-from fencepost.harness.wire.broker.api import MalformedFrame
+from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
 from fencepost.harness.wire.broker.failures import wrong_field
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.listener import listen
@@ -52,7 +52,8 @@ class WireExecution(Execution):
         self.wire_spec = spec
         run = with_required_quorum(spec.run)
         self._config = config_of(run)
-        self.context = SharedContext(spec, self._config)
+        versions = {key: frame.api.versions for key, frame in request_frames(run.mode).items()}
+        self.context = SharedContext(spec, self._config, versions)
         self.inputs: list[Input] = []
         self._taken = 0
         self._input_bytes = 0
@@ -105,12 +106,20 @@ class WireExecution(Execution):
 
     def take(self, kind: Kind, connection: int = 0, data: Any = b"") -> None:
         """Record an input and apply it at the current virtual time. data: bytes, or a value to store as JSON."""
+        if kind == Kind.OPEN:
+            self.context.vault.open(connection)
+        elif kind == Kind.DATA and not (data := self.context.vault.without_secrets(connection, data)):
+            return
         if self.is_accepting or kind == Kind.FINISH:
             encoded = data if isinstance(data, bytes) else json.dumps(data).encode()
             self.inputs.append(Input(self.cluster.now_us, kind, connection, encoded))
             self._take_due(self.cluster.now_us)
         elif kind == Kind.OPEN:
             self.gateway.hang_up(connection)
+
+    def trust(self, connection: int) -> None:
+        """Let a new connection on which Fencepost writes for a test act as the administrator, without a login."""
+        self.take(Kind.IDENTITY, connection, [self.context.config.administrator, True])
 
     def inject(self, faults: Sequence[dict[str, Any]]) -> None:
         """Add faults, as a schedule file has them. Their times count from now. Raises InputError."""
@@ -152,6 +161,8 @@ class WireExecution(Execution):
         elif one.kind == Kind.OPEN:
             instance, broker_id = json.loads(one.data)
             self.gateway.open(one.connection, self._host(instance, broker_id), broker_id)
+        elif one.kind == Kind.IDENTITY:
+            self.gateway.identify(one.connection, *json.loads(one.data))
         elif one.kind == Kind.ADDRESS:
             instance, broker_id, name, port = json.loads(one.data)
             self.context.addresses[self._host(instance, broker_id).node_id, broker_id] = (name, port)

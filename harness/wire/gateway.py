@@ -13,18 +13,22 @@ from fencepost.harness.wire.broker.api import OWN_CLIENT_ID, MalformedFrame, Req
 from fencepost.harness.wire.broker.call import report_point
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
-from fencepost.harness.wire.broker.shared import Session, SharedContext
+from fencepost.harness.wire.broker.shared import Session, SharedContext, Step
 from fencepost.harness.wire.codec.reader import MalformedError, Message, Reader
 from fencepost.harness.wire.codec.schemas import request_title
 from fencepost.harness.wire.codec.writer import response_frame
-from fencepost.harness.wire.requests.api_versions import API_VERSIONS
 from fencepost.harness.wire.requests.offsets import COMMITS
+from fencepost.harness.wire.security.vault import API_VERSIONS
 from fencepost.histories.plurals import count
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.kernel.connection import Connection
 
+#: What a client may send before it has logged in.
+LOGIN_REQUESTS = frozenset({"api_versions", "sasl_handshake", "sasl_authenticate"})
+
 _LENGTH_BYTES = 4
 _MAX_REFUSALS = 10
+_TLS_HANDSHAKE, _USES_TLS = b"\x16\x03", "the client uses TLS; add --tls"
 
 
 class ApplicationHost(ClientNode):
@@ -70,7 +74,7 @@ class Gateway:
     """The connections of all real clients, by the numbers that the caller gives them.
 
     output: (connection, bytes to send or None to close it), until the caller removes them. None discards them.
-    requests: (client id, API, version) -> the number of requests.
+    requests: (client id, API, version) -> the number of requests, without those that came before their login.
     refused: why a connection was closed -> how often.
     own_connections: those on which Fencepost has written for a test.
     """
@@ -78,13 +82,12 @@ class Gateway:
     def __init__(self, context: SharedContext, operations: Operations, faults: ProtocolFaults) -> None:
         self.output: list[tuple[int, bytes | None]] | None = None
         self.requests: Counter[tuple[str, str, int]] = Counter()
-        self.refused: Counter[str] = Counter()
+        self.refused = context.refused
         self.own_connections: set[int] = set()
         self._context = context
         self._frames = request_frames(context.mode)
         self.observers: list[Observer] = [operations]
         self._faults = faults
-        self._max_frame_bytes = int(context.properties["socket.request.max.bytes"])
         self._connections: dict[int, ClientConnection] = {}
         self._free_channels: list[int] = []
 
@@ -117,7 +120,15 @@ class Gateway:
         connection = self._connections[number] = ClientConnection(Session(number, host.index, broker_id), host, channel)
         callbacks = partial(self._on_response, connection), partial(self._drop, connection)
         connection.stream = host.network.open(host, broker_id, f"application {channel}", *callbacks)
+        connection.session.login.step = Step.VERSIONS if self._context.users else Step.DONE
         self._faults.on_open(connection.session, connection.stream)
+
+    def identify(self, number: int, principal: str, is_logged_in: bool) -> None:
+        """Give a connection the principal that its certificate has proved, or that Fencepost uses."""
+        if (connection := self._connections.get(number)) is not None:
+            connection.session.principal = principal
+            if is_logged_in:
+                connection.session.login.step = Step.DONE
 
     def receive(self, number: int, data: bytes) -> None:
         """Take bytes from a client, and send each complete request to the broker."""
@@ -146,8 +157,11 @@ class Gateway:
         unread = connection.unread
         while len(unread) >= _LENGTH_BYTES:
             length = int.from_bytes(unread[:_LENGTH_BYTES], signed=True)
-            if not 0 <= length <= self._max_frame_bytes:
-                raise MalformedError("a frame is longer than socket.request.max.bytes; the client may be using TLS")
+            if not 0 <= length <= self._context.max_frame_bytes:
+                if unread.startswith(_TLS_HANDSHAKE):
+                    self._context.shut_out[_USES_TLS] = None
+                    raise MalformedError(_USES_TLS)
+                raise MalformedError("a frame is longer than socket.request.max.bytes")
             end = _LENGTH_BYTES + length
             if len(unread) < end:
                 return
@@ -162,7 +176,8 @@ class Gateway:
             if frame.is_own:
                 connection.session.is_own = True
                 self.own_connections.add(connection.session.number)
-            self.requests[frame.header.client_id, frame.api.name, frame.header.version] += 1
+            if connection.session.login.step == Step.DONE or frame.api.name in LOGIN_REQUESTS:
+                self.requests[frame.header.client_id, frame.api.name, frame.header.version] += 1
             for observer in self.observers:
                 observer.on_request(frame)
             connection.stream.send(frame)
@@ -197,6 +212,7 @@ class Gateway:
 
     def hang_up(self, number: int) -> None:
         """Make the caller close a client's socket."""
+        self._context.vault.forget(number)
         if self.output is not None:
             self.output.append((number, None))
 

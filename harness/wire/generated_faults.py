@@ -6,12 +6,13 @@ from typing import Any
 from fencepost.harness.wire.requests import APIS
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.protocol import CloseIdle, Fail, StaleMetadata
+from fencepost.nemesis.kinds.protocol import CloseIdle, ExpireLogin, Fail, StaleMetadata
 
 PROTOCOL_KINDS = kinds_with(Trait.MEETS_REQUESTS)
 
 _THROTTLES_US = (1_000, 5_000, 50_000, 300_000, 1_000_000)
 _IDLE_TIMES_US = (20_000, 100_000, 600_000)
+_LIFETIMES_US = (2_000_000, 5_000_000)
 #: The requests that carry records get most errors, because their handling has the most state.
 _WEIGHTS = {"Produce": 4, "Fetch": 2}
 
@@ -44,6 +45,8 @@ def protocol_faults(
         return _failure(rng, fault, titles)
     if kind == CloseIdle.name:
         return [{**fault, "delay_us": rng.choice(_IDLE_TIMES_US)}]
+    if kind == ExpireLogin.name:
+        return [{**fault, "delay_us": rng.choice(_LIFETIMES_US)}] if "SaslHandshake" in titles else []
     if kind == StaleMetadata.name:
         return _stale_metadata(rng, fault, partitions) if partitions else []
     request = rng.choice([None, *(title for title in titles if title in _WEIGHTS)])

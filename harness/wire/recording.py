@@ -1,7 +1,7 @@
 """The inputs of a run with real clients, and their file.
 
 The spec and the inputs decide the whole run. The inputs hold everything that the clients sent, so they hold the
-application's records.
+application's records. Only what `security` takes out is missing.
 
 The file is a gzip stream: the line `fencepost-recording 1`, the spec as one line of JSON, then the inputs. Each has a
 header (time, kind, connection and length, big-endian) and its data.
@@ -51,9 +51,16 @@ class Kind(IntEnum):
     FINISH = 8
     #: What the driver of a client library has printed: [[f, value, key]]. `connection` is its instance.
     REPORTS = 9
+    #: A connection has a principal without SASL: [principal, whether it needs no login].
+    IDENTITY = 10
 
 
-_JSON_TYPES: dict[Kind, Any] = {Kind.OPEN: [int, int], Kind.ADDRESS: [int, int, str, int], Kind.CLOCK: int}
+_JSON_TYPES: dict[Kind, Any] = {
+    Kind.OPEN: [int, int],
+    Kind.ADDRESS: [int, int, str, int],
+    Kind.CLOCK: int,
+    Kind.IDENTITY: [str, bool],
+}
 
 
 class Input(NamedTuple):

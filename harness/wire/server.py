@@ -19,6 +19,7 @@ from typing import Any, Self
 
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
+from fencepost.harness.wire.security.tls import ABANDONED, CLIENT_NAME, Authority, TlsConnection
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError
 
@@ -55,6 +56,7 @@ class _Port:
 class _Client:
     number: int
     socket: socket.socket
+    tls: TlsConnection | None
     unsent: bytearray = field(default_factory=bytearray)
     is_closing: bool = False
 
@@ -64,6 +66,7 @@ class WireServer:
 
     host: the address to listen on. advertised_host: the one that clients are given, if it differs.
     port: the first of consecutive ports, one for each instance and broker; 0 takes free ones.
+    authority: set it before `start` to make clients use TLS.
     error: the exception that stopped the cluster, if any. It is a bug in Fencepost.
     Raises InputError if the cluster cannot start or listen.
     """
@@ -72,6 +75,7 @@ class WireServer:
         self.execution = WireExecution(spec)
         self.lag = Lag()
         self.error: Exception | None = None
+        self.authority: Authority | None = None
         self._output = self.execution.gateway.output = list[tuple[int, bytes | None]]()
         self._host, self._first_port, self._advertised_host = host, port, advertised_host or host
         self._selector = selectors.DefaultSelector()
@@ -125,6 +129,15 @@ class WireServer:
         """Return the host and the port on which a broker listens for an instance."""
         with self._lock:
             return self._host, self._ports[instance, broker_id].number
+
+    def connect(self, instance: int, broker_id: int) -> socket.socket:
+        """Return a connection for Fencepost's own requests, which needs no TLS and no login. Raises OSError."""
+        with self.locked() as execution:
+            if self._is_stopping or self.error is not None or execution.refuses(instance, broker_id):
+                raise ConnectionRefusedError(f"broker {broker_id} does not listen")
+            ours, theirs = socket.socketpair()
+            execution.trust(self._add_client(theirs, self._ports[instance, broker_id], None))
+        return ours
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[WireExecution]:
@@ -286,13 +299,17 @@ class WireServer:
                 self.execution.context.note_gap(f"a connection could not be accepted: {error.strerror}")
                 self._switch(port)  # this resets the waiting connections
             return
-        accepted.setblocking(False)
         with contextlib.suppress(OSError):
             accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._add_client(accepted, port, None if self.authority is None else TlsConnection(self.authority))
+
+    def _add_client(self, connected: socket.socket, port: _Port, tls: TlsConnection | None) -> int:
+        connected.setblocking(False)
         self._accepted += 1
-        client = self._clients[self._accepted] = _Client(self._accepted, accepted)
-        self._selector.register(accepted, selectors.EVENT_READ, client)
+        client = self._clients[self._accepted] = _Client(self._accepted, connected, tls)
+        self._selector.register(connected, selectors.EVENT_READ, client)
         self.execution.take(Kind.OPEN, client.number, [port.instance, port.broker_id])
+        return client.number
 
     def _read(self, client: _Client) -> None:
         try:
@@ -302,9 +319,26 @@ class WireServer:
         except OSError:
             data = b""
         if not data:
+            if client.tls is not None and client.tls.is_shaking_hands:
+                self.execution.context.shut_out[ABANDONED] = None
             self._close(client)
+        elif client.tls is not None and not client.is_closing:
+            self._decrypt(client, client.tls, data)
         elif not client.is_closing:
             self.execution.take(Kind.DATA, client.number, data)
+
+    def _decrypt(self, client: _Client, tls: TlsConnection, data: bytes) -> None:
+        had_certificate, plain = tls.has_certificate, tls.decrypt(data)
+        if tls.has_certificate and not had_certificate:
+            self.execution.take(Kind.IDENTITY, client.number, [f"User:CN={CLIENT_NAME}", False])
+        self.execution.take(Kind.DATA, client.number, plain)
+        if tls.problem:
+            self.execution.context.refuse_client(tls.problem)
+        if tls.problem is not None:
+            client.is_closing = True
+            self.execution.take(Kind.CLOSE, client.number)
+        client.unsent += tls.encrypt(b"")
+        self._flush(client)
 
     def _send_output(self) -> None:
         output, self._output[:] = list(self._output), ()
@@ -315,8 +349,8 @@ class WireServer:
                 self.execution.context.note_gap(f"a client left more than {limit:,} bytes of responses unread")
                 self._close(client)
             elif client is not None:
-                client.unsent += data or b""
-                client.is_closing = data is None
+                client.unsent += (data or b"") if client.tls is None else client.tls.encrypt(data)
+                client.is_closing |= data is None
                 self._flush(client)
 
     def _flush(self, client: _Client) -> None:

@@ -46,6 +46,7 @@ _LIVE_ON_ZOOKEEPER = {"zookeeper.session.timeout.ms": "6000"}
 WIRE_PROPERTIES = {
     "auto.create.topics.enable": "true",
     "connections.max.idle.ms": "600000",
+    "connections.max.reauth.ms": "0",
     "delete.topic.enable": "true",
     "message.max.bytes": "1048588",
     "fetch.max.bytes": "57671680",
@@ -100,6 +101,8 @@ class WireSpec:
     limits: Limits = field(default_factory=Limits)
     #: What the end of the history says about the records; None for nothing.
     contents: ContentSpec | None = None
+    #: name -> password. With any, clients must log in. The passwords are not stored, and are empty in a replay.
+    users: dict[str, str] = field(default_factory=dict, repr=False)
 
     def to_data(self) -> dict[str, Any]:
         """Return the spec as JSON data."""
@@ -109,6 +112,7 @@ class WireSpec:
             "properties": self.properties,
             "limits": asdict(self.limits),
             "contents": self.contents and asdict(self.contents),
+            "users": list(self.users),
         }
 
 
@@ -181,7 +185,8 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
         limits = Limits(**{item.name: int(data["limits"][item.name]) for item in fields(Limits)})
         topics = tuple(Topic(**topic) for topic in data["topics"])
         contents = ContentSpec(**data["contents"]) if data.get("contents") else None
-        spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits, contents)
+        users = dict.fromkeys(map(str, data.get("users", ())), "")
+        spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits, contents, users)
         check_wire_spec(spec, where)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{where}: the spec of the cluster is damaged") from None

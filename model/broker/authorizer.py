@@ -3,9 +3,10 @@
 A matching DENY wins over any ALLOW. An allowed READ, WRITE, DELETE or ALTER implies DESCRIBE. A resource without ACLs
 is open only with allow.everyone.if.no.acl.found. Super users are always allowed.
 
-Not modelled: hosts and prefixed patterns.
+Not modelled: hosts.
 """
 
+from fencepost.histories.acl_patterns import PREFIXED, covers
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
@@ -41,7 +42,7 @@ class Authorizer:
         if question not in self._decisions:
             if len(self._decisions) >= _MOST_DECISIONS:
                 self._decisions.clear()
-            entries = [acl for acl in image.acls if acl[3] == question[2] and acl[4] in (question[3], "*")]
+            entries = [acl for acl in image.acls if acl[3] == question[2] and covers(acl[4], question[3])]
             self._decisions[question] = self.is_allowed(principal, operation, entries) if entries else None
         allowed = self._decisions[question]
         if allowed is None:
@@ -54,6 +55,12 @@ class Authorizer:
         }
         self._node.observe("authorised", f"{resource_type}:{resource_name}", value)
         return allowed
+
+    def may_write_some_topic(self, principal: str) -> bool:
+        """Return whether the principal may write to a topic that exists, or to one with a prefix that has an ACL."""
+        prefixes = sorted(acl[4] for acl in self._image.acls if acl[3] == "topic" and acl[4].endswith(PREFIXED))
+        names = (*self._image.topics, *(prefix.removesuffix(PREFIXED) for prefix in prefixes))
+        return any(self.authorise(principal, "WRITE", "topic", name) for name in names)
 
     def is_allowed(self, principal: str, operation: str, entries: list[tuple[str, str, str, str, str]]) -> bool:
         """Return the decision of a resource's ACLs: one of them must allow the operation, and none may deny it."""

@@ -206,8 +206,8 @@ class KafkaApis:
         """Without a transactional id, the principal needs IDEMPOTENT_WRITE, or WRITE on any topic (KIP-679)."""
         if request.transactional_id is not None:
             self._transaction_apis.handle_init_producer_id(request, reply)
-        elif self.authorizer.authorise(request.principal, "IDEMPOTENT_WRITE", "cluster", CLUSTER_NAME) or any(
-            self.authorizer.authorise(request.principal, "WRITE", "topic", topic) for topic in self.image.topics
+        elif self.authorizer.authorise(request.principal, "IDEMPOTENT_WRITE", "cluster", CLUSTER_NAME) or (
+            self.authorizer.may_write_some_topic(request.principal)
         ):
             self.producer_ids.next_producer_id(reply)
         else:

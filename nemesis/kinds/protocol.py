@@ -16,7 +16,8 @@ class ActiveFault:
         self.fault, self.brokers = injection.fault, brokers
         self.times_met = 0
         self._injection = injection
-        self._end_us = injection.cluster.now_us + self.fault.duration_us
+        self.began_us = injection.cluster.now_us
+        self._end_us = self.began_us + self.fault.duration_us
 
     def meet(self) -> None:
         """Note that the fault has changed what a client gets. It ends if that has happened `times` times."""
@@ -115,3 +116,19 @@ class CloseIdle(ProtocolKind):
     may = ("times",)
     unmet = "no connection was idle for that long"
     description = "{nodes} closed connections that were idle for {delay_us}"
+
+
+@kind
+class ExpireLogin(ProtocolKind):
+    """The SASL sessions of clients expire: a broker closes each connection at its next request (KIP-368).
+
+    A login during the fault lasts for `delay_us`, by default 2 s. The client is told so, and must log in again in time.
+
+    Stands for: `connections.max.reauth.ms`, or credentials with a short life.
+    """
+
+    name = "expire-login"
+    may = ("delay_us", "times")
+    unmet = "no client's session expired; clients have sessions only with --user"
+    description = "{nodes} let the logins of clients expire"
+    lifetime_us = 2_000_000

@@ -1,7 +1,9 @@
 """The simulated broker as the peer of an exchange."""
 
+from dataclasses import replace
+
 from wire_cluster import WireCluster
-from wire_exchanges import PROPERTIES
+from wire_exchanges import PROPERTIES, logins
 from wire_exchanges.peer import Peer
 
 from fencepost.harness.wire.spec import wire_spec
@@ -10,9 +12,10 @@ from fencepost.harness.wire.spec import wire_spec
 class SimulatedPeer(Peer):
     """sent: all bytes so far, by request."""
 
-    def __init__(self, name: str, mode: str = "kraft") -> None:
+    def __init__(self, name: str, mode: str = "kraft", has_sasl: bool = False) -> None:
         super().__init__(name)
-        self.cluster = WireCluster(wire_spec(1, brokers=1, properties=PROPERTIES, mode=mode))
+        spec = wire_spec(1, brokers=1, properties=PROPERTIES | (logins.PROPERTIES if has_sasl else {}), mode=mode)
+        self.cluster = WireCluster(replace(spec, users=logins.USERS if has_sasl else {}))
         self.sent: list[bytes] = []
         self._connection = self.cluster.connect(1)
 

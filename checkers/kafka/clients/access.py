@@ -21,6 +21,7 @@ from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.acl_patterns import covers
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 
@@ -135,7 +136,7 @@ def _denies(denial: Denial, principal: str, operation: str, resource_type: str, 
         denial[0] in (principal, "User:*")
         and denial[1] in (operation, "ALL")
         and denial[2] == resource_type
-        and denial[3] in (name, "*")
+        and covers(denial[3], name)
     )
 
 

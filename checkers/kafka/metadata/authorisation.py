@@ -18,6 +18,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.acl_patterns import covers
 from fencepost.histories.durations import seconds
 
 ACL_ENFORCED = Rule(
@@ -108,7 +109,7 @@ class AclEnforced(BaseChecker):
         acls = {
             acl: index
             for acl, index in self._states[changes - 1].items()
-            if acl[3] == resource_type and acl[4] in (name, "*")
+            if acl[3] == resource_type and covers(acl[4], name)
         }
         if not acls:
             self._correct.add(case)

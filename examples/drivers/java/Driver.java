@@ -140,6 +140,10 @@ public class Driver {
         if (config.remove("ssl.ca.location") instanceof String path) {
             config.putAll(Map.of("ssl.truststore.type", "PEM", "ssl.truststore.location", path));
         }
+        config.remove("ssl.key.location"); // Java needs the key in the certificate's file
+        if (config.remove("ssl.certificate.location") instanceof String path) {
+            config.putAll(Map.of("ssl.keystore.type", "PEM", "ssl.keystore.location", path));
+        }
         if (config.remove("sasl.username") instanceof String user) {
             boolean isPlain = "PLAIN".equals(config.get("sasl.mechanism"));
             config.put("sasl.jaas.config", "org.apache.kafka.common.security.%s required username=%s password=%s;"

@@ -40,6 +40,7 @@ async function retried(method, action) {
 function security() {
   const {
     'security.protocol': protocol = '', 'ssl.ca.location': ca,
+    'ssl.certificate.location': cert, 'ssl.key.location': key,
     'sasl.mechanism': mechanism = 'plain', 'sasl.username': username, 'sasl.password': password, ...unknown
   } = job.properties
   for (const name in unknown) {
@@ -47,7 +48,9 @@ function security() {
     process.exit(1)
   }
   return {
-    ssl: /ssl$/i.test(protocol) && { ca: ca && fs.readFileSync(ca) },
+    ssl: /ssl$/i.test(protocol) && {
+      ca: ca && fs.readFileSync(ca), cert: cert && fs.readFileSync(cert), key: key && fs.readFileSync(key),
+    },
     sasl: username && { mechanism: mechanism.toLowerCase(), username, password },
   }
 }

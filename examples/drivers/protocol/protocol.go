@@ -89,6 +89,13 @@ func ReadJob() *Job {
 		job.TLS.RootCAs = x509.NewCertPool()
 		job.TLS.RootCAs.AppendCertsFromPEM(certificates)
 	}
+	if path, key := job.Take("ssl.certificate.location"), job.Take("ssl.key.location"); path != "" && job.TLS != nil {
+		certificate, err := tls.LoadX509KeyPair(path, key)
+		if err != nil {
+			log.Fatal(err)
+		}
+		job.TLS.Certificates = []tls.Certificate{certificate}
+	}
 	if mechanism := job.Take("sasl.mechanism"); mechanism != "" && mechanism != "PLAIN" {
 		log.Fatal("sasl.mechanism: this driver has only PLAIN")
 	}

@@ -55,7 +55,12 @@ CLUSTER = (
     Option("--first-broker-id", IntRange(0, 0), "The id of the first broker. The others follow it.", default=1),
     *shared.BROKER_SETTINGS,
     shared.BUG,
-    Option("--host", Text("HOST"), "The address to listen on. The cluster has no authentication.", default="127.0.0.1"),
+    Option("--tls", FLAG, "Make clients use TLS. They must trust the file in FENCEPOST_CA_FILE."),
+    Option("--client-certs", FLAG, "Use TLS, and demand the certificate in FENCEPOST_CLIENT_CERT_FILE."),
+    shared.USER,
+    Option(
+        "--host", Text("HOST"), "The address to listen on. Without --user, anyone may connect.", default="127.0.0.1"
+    ),
     Option("--advertised-host", Text("HOST"), "The address that clients are given.", "--host"),
     Option("--port", IntRange(0, 9092), "The first of the brokers' ports, for all instances.", "free ones", default=0),
     Option("--records/--no-records", FLAG, "Store what the clients sent, for `replay` and `debug`.", default=True),
@@ -73,7 +78,7 @@ campaign_options = declared(*CAMPAIGN)
 #: The options that `LiveCluster` takes as they are.
 _AS_GIVEN = (
     *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
-    *("expect", "verify", "input_ids", "output_ids", "first_broker_id"),
+    *("expect", "verify", "input_ids", "output_ids", "first_broker_id", "tls", "client_certs", "users"),
 )
 SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     textwrap.fill(f"{name:<22}{scenario.description}", 76, initial_indent="  ", subsequent_indent=" " * 24)
@@ -121,7 +126,8 @@ def exec_command(words: tuple[str, ...], **options: Any) -> int:
 
     The command gets KAFKA_BOOTSTRAP_SERVERS, FENCEPOST_INSTANCE, and a directory for its files in FENCEPOST_RUN_DIR. In
     its arguments, {bootstrap}, {instance} and {run_dir} are replaced. It runs once for each --schedule; `all` stands
-    for every scenario that applies to it. With --runs and no schedule, each seed generates its faults.
+    for every scenario that applies to it. With --runs and no schedule, each seed generates its faults. A test suite
+    can inject its own over HTTP, at FENCEPOST_CONTROL_URL.
     """
     return run_plan(plan_of(words, options), options)
 
@@ -190,8 +196,8 @@ def cluster(**options: Any) -> int:
     fencepost cluster --topic orders:3 --port 9092
     > kill leader orders-0 for 5s
 
-    `quit`, Ctrl-C or SIGTERM ends it, with the verdict about the clients. With --json, the first line has the address
-    and the rest is the verdict.
+    `quit`, Ctrl-C or SIGTERM ends it, with the verdict about the clients. With --json, the first line has the
+    addresses of the brokers and of the control port, and the rest is the verdict.
     """
     import json
 
@@ -220,9 +226,11 @@ def cluster(**options: Any) -> int:
         remove_junit(options["junit"])
         servers = list(map(live.servers_of, range(instances)))
         if as_json:
-            say(json.dumps({"bootstrap_servers": servers[0], "instances": servers}))
+            addresses = {"bootstrap_servers": servers[0], "instances": servers, "control_url": live.control_url}
+            say(json.dumps(addresses | live.security.fields))
         else:
-            say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), "Type a fault, `help` or `quit`.")
+            say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), *map("=".join, live.variables.items()))
+            say("Type a fault, `help` or `quit`.")
         converse(live, Printer(sys.stderr if as_json else None))
     with Progress() as progress:
         live.result(progress).store(live.store, "cluster", live.keeps_records)

@@ -57,14 +57,16 @@ async def _work(job: Job) -> None:
 
 
 def _parameters(kind: Any) -> list[str]:
-    return [*inspect.signature(kind).parameters, "ssl_cafile"]
+    return [*inspect.signature(kind).parameters, "ssl_cafile", "ssl_certfile", "ssl_keyfile"]
 
 
 async def _started(job: Job, kind: Any, settings: dict[str, Any], listener: _Listener | None = None) -> Any:
     arguments = job.arguments(settings, _parameters(kind))
-    authority = arguments.pop("ssl_cafile", None)
+    authority, certificate, key = (arguments.pop(f"ssl_{name}file", None) for name in ("ca", "cert", "key"))
     if arguments.get("security_protocol", "").endswith("SSL"):
         arguments["ssl_context"] = ssl.create_default_context(cafile=authority)
+        if certificate is not None:
+            arguments["ssl_context"].load_cert_chain(certificate, key)
     while True:
         client = kind(**arguments)
         if listener is not None:

@@ -18,6 +18,8 @@ POLL_MS, RETRY_S = 500, 0.5
 #: The properties whose arguments in kafka-python and aiokafka are not their names with underscores.
 _ARGUMENTS = {
     "ssl.ca.location": "ssl_cafile",
+    "ssl.certificate.location": "ssl_certfile",
+    "ssl.key.location": "ssl_keyfile",
     "sasl.username": "sasl_plain_username",
     "sasl.password": "sasl_plain_password",
 }

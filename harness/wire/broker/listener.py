@@ -12,6 +12,7 @@ from typing import Any
 from fencepost.harness.wire.broker.api import MalformedFrame, RequestFrame, request_frames
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.faults import ProtocolFaults
+from fencepost.harness.wire.broker.login import admit
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import BrokerProcess, SharedContext
 from fencepost.model.broker.kafka_apis import KafkaApis
@@ -38,7 +39,7 @@ class WireListener:
         if isinstance(frame, MalformedFrame):
             reply.hang_up()
         elif not frame.session.is_closed:
-            Call(self.process, self.operations, self.faults, frame, reply).run(frame.api.handle)
+            Call(self.process, self.operations, self.faults, frame, reply).run(admit)
 
 
 def listen(

@@ -1,11 +1,14 @@
 """The state that requests share: that of the run, of a broker process, and of a connection."""
 
 import hashlib
-from collections import deque
-from collections.abc import Callable
+from collections import Counter, deque
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
 
 from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.security.mechanisms import MIN_ITERATIONS, SCRAM
+from fencepost.harness.wire.security.vault import FROM_PASSWORD, Stored, Vault
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, WireSpec
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.configuration.effective import EffectiveConfig
@@ -27,9 +30,11 @@ class SharedContext:
     batches: the bytes of each batch that was sent, by its name.
     quota_entities: the model's (type, name) of each entity that has had a quota.
     gaps: why the run does not show what Kafka would have done; see `note_gap`.
+    users: those of the spec. Without any, there is no SASL. credentials: those of SCRAM, by user and mechanism.
+    refused: why a connection was closed -> how often. shut_out: those reasons that are about TLS or a login.
     """
 
-    def __init__(self, spec: WireSpec, config: EffectiveConfig) -> None:
+    def __init__(self, spec: WireSpec, config: EffectiveConfig, versions: Mapping[int, range]) -> None:
         self.mode = spec.run.mode
         self.limits = spec.limits
         self.config = config.kafka
@@ -39,6 +44,12 @@ class SharedContext:
         self.batches: dict[str, bytes] = {}
         self.quota_entities: dict[tuple[str, str], None] = {}
         self.gaps: list[str] = []
+        self.users = tuple(spec.users)
+        self.credentials = {(user, one): Stored(MIN_ITERATIONS, FROM_PASSWORD) for user in self.users for one in SCRAM}
+        self.max_frame_bytes = int(self.properties["socket.request.max.bytes"])
+        self.vault = Vault(spec.users, self.credentials, versions, self.max_frame_bytes)
+        self.refused: Counter[str] = Counter()
+        self.shut_out: dict[str, None] = {}
         #: The real time at virtual time 0. It moves if virtual time is skipped, but the one for logs must not.
         self._origin_ms = self._log_origin_ms = 0
         self._uuids: dict[str, bytes] = {}
@@ -52,6 +63,11 @@ class SharedContext:
         """Note that a limit was reached, or that a request failed in our code. A verdict cannot be `valid` then."""
         if gap not in self.gaps and len(self.gaps) < _MAX_GAPS:
             self.gaps.append(gap)
+
+    def refuse_client(self, why: str) -> None:
+        """Note that a client's TLS or SASL does not fit the cluster's. why: with what the user should change."""
+        self.refused[why] += 1
+        self.shut_out[why] = None
 
     # --- time: the model counts microseconds from its start, and clients milliseconds from 1970 -----------------------
 
@@ -117,13 +133,38 @@ class BrokerProcess:
             wake()
 
 
+class Step(Enum):
+    """What a login waits for. In `VERSIONS`, a client may also go on to the handshake."""
+
+    VERSIONS = auto()
+    HANDSHAKE = auto()
+    AUTHENTICATE = auto()
+    DONE = auto()
+
+
+@dataclass(slots=True)
+class Login:
+    """The SASL state of a connection.
+
+    wanted: the mechanism of the last handshake. mechanism: that of the first login, once it has succeeded.
+    began_us, expires_us: of the session. renewed_us: when the client last began to log in again.
+    """
+
+    step: Step = Step.DONE
+    wanted: str = ""
+    mechanism: str = ""
+    began_us: int = 0
+    expires_us: int | None = None
+    renewed_us: int | None = None
+
+
 @dataclass(slots=True, eq=False)
 class Session:
     """One connection from an application instance to a broker. Each of its frames carries it.
 
     principal: the subject of the ACLs. fetched: the partitions that it has read.
     queue: a function that begins each request that has reached the broker. The first request is in progress.
-    active_us: when the broker last read from it or wrote to it. is_closed: the broker has closed it as idle.
+    active_us: when the broker last read from it or wrote to it. is_closed: the broker takes no more requests.
     is_own: Fencepost has written on it for a test. was_throttled: its last Fetch was.
     """
 
@@ -137,3 +178,4 @@ class Session:
     is_closed: bool = False
     is_own: bool = False
     was_throttled: bool = False
+    login: Login = field(default_factory=Login)

@@ -1,4 +1,4 @@
-"""Writes responses.
+"""Writes responses, and the requests from which secrets were taken.
 
 A response is given as dicts and lists under kio's field names, with the fields of all versions. Each version takes the
 fields that it has, and the defaults of those that are missing. An error is given by its name, or None. A key
@@ -8,8 +8,17 @@ that begins with `_` is no field, but a note for the operations that the request
 from collections.abc import Mapping
 from typing import Any
 
-from fencepost.harness.wire.codec.reader import MAX_STRING_BYTES, NO_UUID, NUMBERS, MalformedError
-from fencepost.harness.wire.codec.schemas import RESPONSE, STRUCT, Field, error_codes, response_field, schema
+from fencepost.harness.wire.codec.reader import MAX_STRING_BYTES, NO_UUID, NUMBERS, Header, MalformedError
+from fencepost.harness.wire.codec.schemas import (
+    REQUEST,
+    RESPONSE,
+    STRUCT,
+    Field,
+    Schema,
+    error_codes,
+    response_field,
+    schema,
+)
 
 Values = Mapping[str, Any]
 
@@ -30,9 +39,24 @@ def check_fields(api: str, values: Values, path: tuple[str, ...] = ()) -> None:
 
 
 def response_frame(api: str, version: int, correlation_id: int, values: Values) -> bytes:
-    """Return a response with its length and header. Raises MalformedError if it repeats a string that is too long."""
-    layout = schema(api, version, RESPONSE)
-    out = bytearray(4) + _INT32(correlation_id)
+    """Return a response with its length and header. Raises MalformedError if it repeats a string that is too long.
+
+    With the note `_is_bare`, the frame has only the token of a login.
+    """
+    if values.get("_is_bare"):
+        return _INT32(len(values["auth_bytes"])) + bytes(values["auth_bytes"])
+    return _frame(_INT32(correlation_id), schema(api, version, RESPONSE), values)
+
+
+def request_frame(api: str, header: Header, values: Values) -> bytes:
+    """Like `response_frame`, for a request."""
+    client_id = header.client_id.encode()[:MAX_STRING_BYTES]
+    start = _INT16(header.api_key) + _INT16(header.version) + _INT32(header.correlation_id) + _INT16(len(client_id))
+    return _frame(start + client_id, schema(api, header.version, REQUEST), values)
+
+
+def _frame(header: bytes, layout: Schema, values: Values) -> bytes:
+    out = bytearray(4) + header
     if layout.has_flexible_header:
         out.append(0)
     _struct(out, layout.fields, values, layout.is_flexible)

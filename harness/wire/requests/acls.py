@@ -1,6 +1,6 @@
-"""DescribeAcls (29), CreateAcls (30) and DeleteAcls (31). Every client is User:ANONYMOUS.
+"""DescribeAcls (29), CreateAcls (30) and DeleteAcls (31).
 
-The model has only literal patterns and the host `*`. It refuses other entries, because it could not enforce them.
+The model has only the host `*`. It refuses other entries, because it could not enforce them.
 """
 
 from typing import Any
@@ -9,11 +9,12 @@ from fencepost.harness.wire.broker.api import Change, Described, api
 from fencepost.harness.wire.broker.call import Call, Refusal, error_values
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
+from fencepost.histories.acl_patterns import PREFIXED, covers
 from fencepost.model.metadata.records import AccessControlEntryRecord
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest
 
-_ANY, _MATCH, _LITERAL = 1, 2, 3
+_ANY, _MATCH, _LITERAL, _PREFIXED = 1, 2, 3, 4
 _NOT_ASKED = -(1 << 31)
 _RESOURCE_TYPES = {2: "topic", 3: "group", 4: "cluster", 5: "transactional-id"}
 _PERMISSIONS = {2: "DENY", 3: "ALLOW"}
@@ -39,25 +40,30 @@ def _access_error(call: Call, operation: str) -> Refusal | None:
 
 
 def _matching(call: Call, wanted: Message) -> list[AccessControlEntryRecord]:
-    if wanted.pattern_type_filter not in (_ANY, _MATCH, _LITERAL) or wanted.host_filter not in (None, "*"):
+    if wanted.host_filter not in (None, "*"):
         return []
     return [
         entry
         for entry in map(AccessControlEntryRecord._make, sorted(call.image.acls))
         if wanted.resource_type_filter in (_ANY, _CODES[entry.resource_type])
-        and (
-            wanted.resource_name_filter in (None, entry.resource_name)
-            or (wanted.pattern_type_filter == _MATCH and entry.resource_name == "*")
-        )
+        and _fits_pattern(wanted, entry)
         and wanted.principal_filter in (None, entry.principal)
         and wanted.operation in (_ANY, _CODES[entry.operation])
         and wanted.permission_type in (_ANY, _CODES[entry.permission])
     ]
 
 
+def _fits_pattern(wanted: Message, entry: AccessControlEntryRecord) -> bool:
+    kind, name, resource = wanted.pattern_type_filter, wanted.resource_name_filter, _resource(entry)
+    if kind == _MATCH:
+        return name is None or covers(entry.resource_name, name)
+    return kind in (_ANY, resource["pattern_type"]) and name in (None, resource["resource_name"])
+
+
 def _resource(entry: AccessControlEntryRecord) -> Values:
-    resource_type = _CODES[entry.resource_type]
-    return {"resource_type": resource_type, "resource_name": entry.resource_name, "pattern_type": _LITERAL}
+    name = entry.resource_name.removesuffix(PREFIXED)
+    pattern_type = _LITERAL if name == entry.resource_name else _PREFIXED
+    return {"resource_type": _CODES[entry.resource_type], "resource_name": name, "pattern_type": pattern_type}
 
 
 def _access(entry: AccessControlEntryRecord) -> Values:
@@ -91,12 +97,16 @@ def _creation(call: Call, one: Message) -> AdminRequest | Refusal:
         "operation": _OPERATIONS.get(one.operation),
         "permission": _PERMISSIONS.get(one.permission_type),
         "resource_type": _RESOURCE_TYPES.get(one.resource_type),
-        "resource_name": one.resource_name,
+        "resource_name": one.resource_name + PREFIXED * (one.resource_pattern_type == _PREFIXED),
     }
     if None in arguments.values() or ":" not in one.principal:
         return Refusal(errors.INVALID_REQUEST, "the principal, operation, permission or resource type is not valid")
-    if one.resource_pattern_type != _LITERAL or one.host != "*":
-        return Refusal(errors.INVALID_REQUEST, "the simulated cluster has only literal patterns and the host *")
+    if one.resource_pattern_type not in (_LITERAL, _PREFIXED) or not one.resource_name:
+        return Refusal(errors.INVALID_REQUEST, "a pattern is literal or prefixed, and has a name")
+    if one.host != "*" or one.resource_name.endswith(PREFIXED):
+        return Refusal(errors.INVALID_REQUEST, f"the simulated cluster has only the host *, and no name with{PREFIXED}")
+    if arguments["resource_type"] == "transactional-id" and call.context.mode == "zk":
+        return Refusal(errors.INVALID_REQUEST, "the simulated cluster has ACLs for transactional ids only with KRaft")
     return AdminRequest("create-acl", arguments, call.principal)
 
 

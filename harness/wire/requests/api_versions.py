@@ -5,11 +5,10 @@ Like Kafka, a broker closes the connection after any other request or version, e
 
 from fencepost.harness.wire.broker.api import APIS, Api, api, request_frames
 from fencepost.harness.wire.broker.call import Call, Refusal, error_values
-from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.broker.shared import SharedContext, Step
 from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.security.vault import API_VERSIONS
 from fencepost.model.protocol import errors
-
-API_VERSIONS = 18
 
 #: The level of the feature metadata.version in Kafka 4.1 (4.1-IV1).
 _METADATA_VERSION = 27
@@ -27,7 +26,9 @@ def handle(call: Call) -> None:
     if not all(map(_is_software_name, (call.request.get(f"client_software_{x}", "x") for x in ("name", "version")))):
         call.respond(error_code=errors.INVALID_REQUEST)
         return
-    levels = _feature_levels(call.context)
+    levels, login = _feature_levels(call.context), call.frame.session.login
+    if login.step == Step.VERSIONS:
+        login.step = Step.HANDSHAKE
     call.respond(
         api_keys=[_versions(frame.api, call.context.mode) for frame in request_frames(call.context.mode).values()],
         finalized_features_epoch=max(0, call.broker.metadata_offset()),

@@ -102,5 +102,5 @@ def test_every_version_of_every_request_is_handled() -> None:
         for version in api.versions:
             cluster.connect(1).send(request_frame(api.name, version))
     cluster.run_for(100_000)
-    assert not cluster.execution.gateway.refused
+    assert list(cluster.execution.gateway.refused) == ["the client uses SASL; add --user NAME:PASSWORD"]
     assert_valid(cluster.execution)

@@ -236,7 +236,7 @@ def test_acls_are_listed_enforced_and_deleted() -> None:
         "create_acls",
         3,
         creations=[
-            {**entry, "resource_type": 2, "resource_name": "orders", "resource_pattern_type": kind} for kind in (3, 4)
+            {**entry, "resource_type": 2, "resource_name": "orders", "resource_pattern_type": kind} for kind in (3, 2)
         ],
     )
     assert [result["error_code"] for result in created["results"]] == [None, "INVALID_REQUEST"]

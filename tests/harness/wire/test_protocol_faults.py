@@ -222,7 +222,8 @@ def test_generated_faults_use_kafkas_errors_and_replay() -> None:
     with deep_recursion():
         copy = pickle.loads(pickle.dumps(cluster.execution))
     assert_valid(cluster.execution)
-    assert all(any(event.error is None for event in cluster.events(kind)) for kind in PROTOCOL_KINDS)
+    met = {kind for kind in PROTOCOL_KINDS if any(event.error is None for event in cluster.events(kind))}
+    assert met == set(PROTOCOL_KINDS) - {"expire-login"}  # these clients do not log in
     replay = WireExecution.replaying(cluster.execution.recording)
     replay.run_to_end()
     copy.finish()

@@ -30,6 +30,6 @@ EXCHANGES: dict[str, Callable[[Peer], None]] = {
 STORED = Path(__file__).with_name(f"kafka-{VERSION}.txt")
 
 
-def stored_lines(name: str) -> list[str]:
+def stored_lines(name: str, path: Path = STORED) -> list[str]:
     """Return what the real broker answered in an exchange."""
-    return STORED.read_text().split(f"# {name}\n")[1].partition("\n\n")[0].splitlines()
+    return path.read_text().split(f"# {name}\n")[1].partition("\n\n")[0].splitlines()

@@ -1,0 +1,82 @@
+"""The requests of the control port. See docs/reference/control-port.md."""
+
+import json
+import threading
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
+from functools import partial
+from typing import Any, Protocol
+
+from fencepost.harness.application.arguments import SYNTAX
+from fencepost.harness.application.cluster_status import brokers_of, groups_of, partitions_of
+from fencepost.harness.application.control_port import Routes
+from fencepost.harness.application.scenarios import SCENARIOS
+from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.histories.errors import InputError
+
+_MOST_FAULTS = 100
+
+Locked = Callable[[], AbstractContextManager[WireExecution]]
+
+
+class Controlled(Protocol):
+    """The members of `LiveCluster` that the port uses."""
+
+    @property
+    def has_processes(self) -> bool: ...
+
+    def inject(self, *faults: str | Mapping[str, Any]) -> None: ...
+
+    def heal(self) -> None: ...
+
+    def result_so_far(self) -> ApplicationResult: ...
+
+
+def routes_of(cluster: Controlled, locked: Locked) -> Routes:
+    """Return the requests. locked: holds the cluster's run."""
+    return {
+        ("POST", "/faults"): partial(_inject, cluster),
+        ("DELETE", "/faults"): partial(_heal, cluster),
+        ("GET", "/brokers"): partial(_read, locked, brokers_of),
+        ("GET", "/partitions"): partial(_read, locked, partitions_of),
+        ("GET", "/groups"): partial(_read, locked, groups_of),
+        ("GET", "/verdict"): partial(_verdict, cluster, threading.Lock()),
+    }
+
+
+def _inject(cluster: Controlled, body: str) -> dict[str, Any]:
+    faults = _faults_in(body.strip())
+    if not 0 < len(faults) <= _MOST_FAULTS:
+        raise InputError(f"send 1 to {_MOST_FAULTS} lines, each a scenario or a fault: {SYNTAX}")
+    for fault in faults:
+        if isinstance(fault, str) and fault in SCENARIOS and SCENARIOS[fault].kills and not cluster.has_processes:
+            raise InputError(f"{fault}: there is nothing to kill; run the application with `fencepost exec`")
+    cluster.inject(*faults)
+    return {"accepted": faults}
+
+
+def _faults_in(body: str) -> list[Any]:
+    if not body.startswith(("{", "[", '"')):
+        return [line.strip() for line in body.splitlines() if line.strip()]
+    try:
+        data = json.loads(body)
+    except (RecursionError, ValueError) as error:
+        raise InputError(f"the body is not valid JSON: {error!s:.100}") from None
+    return data if isinstance(data, list) else [data]
+
+
+def _heal(cluster: Controlled, _: str) -> dict[str, Any]:
+    cluster.heal()
+    return {}
+
+
+def _read(locked: Locked, describe: Callable[[WireExecution], Any], _: str) -> Any:
+    with locked() as execution:
+        return describe(execution)
+
+
+def _verdict(cluster: Controlled, one_at_a_time: threading.Lock, _: str) -> dict[str, Any]:
+    with one_at_a_time:
+        result = cluster.result_so_far()
+    return {"verdict": result.verdict, "text": result.words(), **result.data}

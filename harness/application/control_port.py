@@ -1,0 +1,142 @@
+"""A small HTTP server on loopback that answers only under a random path. See docs/reference/control-port.md."""
+
+import contextlib
+import hmac
+import json
+import secrets
+import socket
+import socketserver
+import threading
+from collections.abc import Callable, Mapping
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler
+from typing import Any
+
+from fencepost.harness.wire.server import LOOPBACK
+from fencepost.histories.errors import InputError
+
+MAX_BODY_BYTES, MAX_CONNECTIONS = 65_536, 64
+_IDLE_S, _POLL_S = 10, 0.05
+#: A socket that is closed with unread bytes loses its response, so this much is read first.
+_DRAIN_BYTES, _DRAIN_S = 1 << 24, 1
+
+#: (method, path) -> the function that gets the body and returns JSON data
+Routes = Mapping[tuple[str, str], Callable[[str], Any]]
+
+
+class ControlPort(socketserver.ThreadingTCPServer):
+    """It listens from the start, and answers between `start` and `close`. One connection has one request.
+
+    An InputError of a route is the client's mistake. For GET, it means that the answer is not known at the moment.
+    """
+
+    daemon_threads = True
+    block_on_close = False
+    request_queue_size = MAX_CONNECTIONS
+
+    def __init__(self, routes: Routes) -> None:
+        try:
+            super().__init__((LOOPBACK, 0), _Handler)
+        except OSError as error:
+            raise InputError(f"the control port cannot listen on {LOOPBACK}: {error.strerror}") from None
+        self.routes, self.token = routes, secrets.token_hex(16)
+        self.url = f"http://{LOOPBACK}:{self.server_address[1]}/{self.token}"
+        self._places = threading.Semaphore(MAX_CONNECTIONS)
+        self._thread = threading.Thread(
+            target=self.serve_forever, args=(_POLL_S,), name="fencepost control", daemon=True
+        )
+
+    def start(self) -> None:
+        """Begin to answer, in other threads."""
+        self._thread.start()
+
+    def close(self) -> None:
+        """Stop listening."""
+        if self._thread.is_alive():
+            self.shutdown()
+        self.server_close()
+
+    def verify_request(self, request: Any, client_address: Any) -> bool:
+        return self._places.acquire(blocking=False)
+
+    def finish_request(self, request: Any, client_address: Any) -> None:
+        try:
+            with contextlib.suppress(OSError):
+                super().finish_request(request, client_address)
+                request.shutdown(socket.SHUT_WR)
+                request.settimeout(_DRAIN_S)
+                left = _DRAIN_BYTES
+                while left > 0 and (data := request.recv(MAX_BODY_BYTES)):
+                    left -= len(data)
+        finally:
+            self._places.release()
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: ControlPort
+    raw_requestline: bytes
+    timeout = _IDLE_S
+    #: A request line without a version gets a status line too.
+    default_request_version = "HTTP/1.0"
+
+    def log_message(self, *_: Any) -> None:
+        """Print nothing, because a request's path has the token."""
+
+    def version_string(self) -> str:
+        return "fencepost"
+
+    def parse_request(self) -> bool:
+        """Answer each method here, so that the base class never looks for `do_METHOD`."""
+        if super().parse_request():
+            self._answer()
+        return False
+
+    def send_error(self, code: int, message: str | None = None, explain: str | None = None) -> None:
+        """The base class calls it for what is not HTTP. Its message could repeat the token."""
+        self._send(code, {"error": f"the request is not valid HTTP/1.1, or too large: {HTTPStatus(code).phrase}"})
+
+    def _route(self) -> str | None:
+        """Return the path after the token, or None without the token."""
+        _, token, route = (*b"".join(self.raw_requestline.split()[1:2]).partition(b"?")[0].split(b"/", 2), b"", b"")[:3]
+        is_known = hmac.compare_digest(token, self.server.token.encode())
+        return "/" + route.strip(b"/").decode(errors="replace") if is_known else None
+
+    def _answer(self) -> None:
+        routes, path = self.server.routes, self._route()
+        methods = [method for method, known in routes if known == path]
+        length = self.headers.get("Content-Length", "0").strip()
+        if self.command not in methods:
+            known = ", ".join(" ".join(route) for route in routes)
+            error = {"error": f"there is no {self.command:.20} {path!s:.60}; use {known}"}
+            self._send(HTTPStatus.METHOD_NOT_ALLOWED if methods else HTTPStatus.NOT_FOUND, error, ", ".join(methods))
+        elif "Transfer-Encoding" in self.headers or not (length.isascii() and length.isdecimal()):
+            self._send(HTTPStatus.LENGTH_REQUIRED, {"error": "give the body's size in Content-Length, without chunks"})
+        elif len(length) > 18 or int(length) > MAX_BODY_BYTES:
+            self._send(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, {"error": f"a body has at most {MAX_BODY_BYTES:,} bytes"})
+        else:
+            self._send(*self._outcome(routes[self.command, str(path)], int(length)))
+
+    def _outcome(self, route: Callable[[str], Any], length: int) -> tuple[int, Any]:
+        if len(body := self.rfile.read(length)) < length:
+            return HTTPStatus.BAD_REQUEST, {"error": "the body is shorter than its Content-Length"}
+        try:
+            return HTTPStatus.OK, route(body.decode("utf-8-sig", errors="replace"))
+        except InputError as error:
+            is_read = self.command == "GET"
+            return HTTPStatus.SERVICE_UNAVAILABLE if is_read else HTTPStatus.BAD_REQUEST, {"error": str(error)}
+        except Exception as error:
+            bug = f"this is a bug in Fencepost: {type(error).__name__}: {error!s:.200}"
+            return HTTPStatus.INTERNAL_SERVER_ERROR, {"error": bug}
+
+    def _send(self, status: int, data: Any, allowed: str = "") -> None:
+        is_known = self._route() is not None
+        body = json.dumps(data).encode() + b"\n" if is_known else b""
+        self.request_version = self.default_request_version
+        self.send_response(status if is_known else HTTPStatus.NOT_FOUND)
+        self.send_header("Content-Length", str(len(body)))
+        if is_known:
+            self.send_header("Content-Type", "application/json")
+        if is_known and allowed:
+            self.send_header("Allow", allowed)
+        self.end_headers()
+        self.wfile.write(body)

@@ -1,0 +1,80 @@
+"""Which requests a connection may send in each state of its login (SaslServerAuthenticator, KIP-368)."""
+
+from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.shared import Step
+from fencepost.harness.wire.codec.schemas import RESPONSE, schema
+from fencepost.harness.wire.security.vault import API_VERSIONS, AUTHENTICATE, HANDSHAKE
+from fencepost.nemesis.kinds.protocol import ExpireLogin
+
+ILLEGAL_SASL_STATE = "ILLEGAL_SASL_STATE"
+#: The default of connection.failed.authentication.delay.ms.
+_FAILURE_DELAY_US = 100_000
+
+
+def admit(call: Call) -> None:
+    """Pass a request to its handler if the connection's login allows it. Otherwise close the connection."""
+    login, api = call.frame.session.login, call.frame.api
+    if login.step == Step.DONE:
+        if login.mechanism and not (api.key == HANDSHAKE and login.expires_us is not None) and _has_expired(call):
+            call.hang_up()
+        else:
+            api.handle(call)
+    elif login.step == Step.AUTHENTICATE and api.key != AUTHENTICATE:
+        why = f"it sent {api.title} in the middle of its login"
+        if any(field.name == "error_code" for field in schema(api.name, call.version, RESPONSE).fields):
+            refuse(call, why, error_code=ILLEGAL_SASL_STATE)
+        else:
+            refuse(call, why)
+    elif (
+        login.step == Step.AUTHENTICATE
+        or api.key == HANDSHAKE
+        or (api.key == API_VERSIONS and login.step == Step.VERSIONS)
+    ):
+        api.handle(call)
+    elif api.key in (API_VERSIONS, AUTHENTICATE):
+        refuse(call, f"it sent {api.title} where SaslHandshake was due")
+    else:
+        refuse(call, "the client does not use SASL; set its security.protocol and credentials, or remove --user")
+
+
+def refuse(call: Call, why: str, **response: object) -> None:
+    """End a login and its connection, after this response if there is one. why: for the user."""
+    call.context.refuse_client(why)
+    call.frame.session.is_closed = True
+    if response:
+        call.node.schedule(_FAILURE_DELAY_US, call.run, _respond_and_close, response)
+    else:
+        call.hang_up()
+
+
+def _respond_and_close(call: Call, response: dict[str, object]) -> None:
+    call.respond(**response)
+    call.hang_up()
+
+
+def begin_session(call: Call) -> int:
+    """Note that a login has succeeded. Return its lifetime in microseconds, or 0 if it has none."""
+    session = call.frame.session
+    login, faults = session.login, list(call.faults.hitting(session, ExpireLogin.name))
+    if login.expires_us is not None:
+        for fault in faults:
+            fault.meet()
+    lifetimes_us = [fault.fault.delay_us or ExpireLogin.lifetime_us for fault in faults]
+    lifetimes_us.append(1000 * int(call.context.properties["connections.max.reauth.ms"]))
+    lifetime_us = min((max(1000, one) for one in lifetimes_us if one > 0), default=0)
+    login.step, login.began_us = Step.DONE, call.node.now_us
+    login.expires_us = login.began_us + lifetime_us if lifetime_us else None
+    return lifetime_us
+
+
+def _has_expired(call: Call) -> bool:
+    """A fault also ends the sessions that are older than itself. Their clients could not know."""
+    session = call.frame.session
+    login, faults = session.login, list(call.faults.hitting(session, ExpireLogin.name))
+    is_late = login.expires_us is not None and call.node.now_us > login.expires_us
+    if is_late:
+        call.context.refused["its session had expired, and the client had not logged in again (KIP-368)"] += 1
+    ending = [fault for fault in faults if is_late or login.began_us < fault.began_us]
+    for fault in ending:
+        fault.meet()
+    return is_late or bool(ending)

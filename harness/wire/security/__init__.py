@@ -1,0 +1,6 @@
+"""All that touches a password or a key. None of it reaches the inputs of a run, so none of it is stored.
+
+- `tls`: the run's certificate authority, and the encryption of one connection.
+- `mechanisms`: the server's side of PLAIN and SCRAM.
+- `vault`: checks each login, and puts its outcome in its place before the bytes are recorded.
+"""

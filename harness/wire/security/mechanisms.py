@@ -1,0 +1,110 @@
+"""The server's side of SASL PLAIN (RFC 4616) and SCRAM (RFC 5802), with the error messages that Kafka sends.
+
+As in Kafka, SCRAM has neither SASLprep nor channel binding.
+"""
+
+import base64
+import hashlib
+import hmac
+import re
+import secrets
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+PLAIN = "PLAIN"
+#: mechanism -> its hash function
+SCRAM = {"SCRAM-SHA-256": "sha256", "SCRAM-SHA-512": "sha512"}
+MECHANISMS = (PLAIN, *SCRAM)
+MIN_ITERATIONS, MAX_ITERATIONS = 4096, 16384
+
+_NAME, _NONCE = rb"(?:[^\0=,]|=2C|=3D)+", rb"[\x21-\x2b\x2d-\x7e]+"
+_EXTENSIONS = rb"(?:,[A-Za-z]+=[^\0,]+)*"
+_CLIENT_FIRST = re.compile(rb"n,(?:a=(%s))?,((?:m=[^\0,]+,)?n=(%s),r=(%s)%s)" % (_NAME, _NAME, _NONCE, _EXTENSIONS))
+_CLIENT_FINAL = re.compile(rb"(c=[A-Za-z0-9+/=]*,r=(%s)%s),p=([A-Za-z0-9+/=]*)" % (_NONCE, _EXTENSIONS))
+_OTHER_IDENTITY = "Authentication failed: Client requested an authorization id that is different from username"
+
+
+class Outcome(NamedTuple):
+    """What one message of a client has shown. It holds no secret.
+
+    user: the name, if the cluster has such a user. An unknown one could be a password in the wrong field.
+    has_failed: the login is refused. message: Kafka's words for that, unless they are the general ones.
+    is_complete: the client has proved that it is `user`.
+    """
+
+    user: str | None = None
+    has_failed: bool = False
+    message: str | None = None
+    is_complete: bool = False
+
+
+class ScramCredential(NamedTuple):
+    """What a server keeps of a password."""
+
+    salt: bytes
+    iterations: int
+    salted_password: bytes
+
+    @classmethod
+    def of(cls, mechanism: str, password: str) -> "ScramCredential":
+        """Return a credential with a new salt."""
+        salt = secrets.token_bytes(24)
+        return cls(salt, MIN_ITERATIONS, hashlib.pbkdf2_hmac(SCRAM[mechanism], password.encode(), salt, MIN_ITERATIONS))
+
+
+def plain_outcome(token: bytes, passwords: Mapping[str, str]) -> Outcome:
+    """Check the only message of PLAIN."""
+    parts = token.decode(errors="replace").split("\0", 3)
+    if len(parts) != 3:
+        return Outcome(None, True, f"Invalid SASL/PLAIN response: expected 3 tokens, got {len(parts)}")
+    identity, name, password = parts
+    user = name if name in passwords else None
+    if not name or not password:
+        return Outcome(user, True, f"Authentication failed: {'password' if name else 'username'} not specified")
+    if user is None or not hmac.compare_digest(password.encode(), passwords[user].encode()):
+        return Outcome(user, True, "Authentication failed: Invalid username or password")
+    return Outcome(user, True, _OTHER_IDENTITY) if identity not in ("", user) else Outcome(user, is_complete=True)
+
+
+class ScramLogin:
+    """One exchange of SCRAM. credential_of: gets a user and the mechanism."""
+
+    def __init__(self, mechanism: str, credential_of: Callable[[str, str], ScramCredential | None]) -> None:
+        self._mechanism, self._credential_of = mechanism, credential_of
+        self._credential: ScramCredential | None = None
+        self._user = ""
+        self._nonce = self._transcript = b""
+
+    def step(self, token: bytes) -> tuple[Outcome, bytes]:
+        """Take the client's next message. Return the outcome and the server's answer."""
+        return self._first(token) if self._credential is None else self._final(token, self._credential)
+
+    def _first(self, token: bytes) -> tuple[Outcome, bytes]:
+        if (found := _CLIENT_FIRST.fullmatch(token)) is None or not token.isascii():
+            return Outcome(has_failed=True), b""
+        identity, bare, name, nonce = found.groups()
+        self._user = name.decode().replace("=2C", ",").replace("=3D", "=")
+        if (credential := self._credential_of(self._user, self._mechanism)) is None:
+            return Outcome(has_failed=True), b""
+        if identity not in (None, name):
+            return Outcome(self._user, True, _OTHER_IDENTITY), b""
+        self._credential, self._nonce = credential, nonce + secrets.token_hex(13).encode()
+        answer = b"r=%s,s=%s,i=%d" % (self._nonce, base64.b64encode(credential.salt), credential.iterations)
+        self._transcript = b"%s,%s," % (bare, answer)
+        return Outcome(self._user), answer
+
+    def _final(self, token: bytes, credential: ScramCredential) -> tuple[Outcome, bytes]:
+        found, digest = _CLIENT_FINAL.fullmatch(token), SCRAM[self._mechanism]
+        # librdkafka before 2.6.1 repeats its own nonce in front.
+        if found is None or not found[2].endswith(self._nonce):
+            return Outcome(self._user, True), b""
+        transcript = self._transcript + found[1]
+        client_key, server_key = (
+            hmac.digest(credential.salted_password, name, digest) for name in (b"Client Key", b"Server Key")
+        )
+        signature = hmac.digest(hashlib.new(digest, client_key).digest(), transcript, digest)
+        proof = bytes(left ^ right for left, right in zip(client_key, signature, strict=True))
+        if not hmac.compare_digest(base64.b64encode(proof), found[3]):
+            return Outcome(self._user, True), b""
+        answer = b"v=" + base64.b64encode(hmac.digest(server_key, transcript, digest))
+        return Outcome(self._user, is_complete=True), answer
