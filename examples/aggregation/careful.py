@@ -3,20 +3,33 @@
 The balances of a partition are the metadata of its committed offset, so the two cannot disagree. One transaction has
 both, and the output. That suits a small state: Kafka Streams keeps a large one in a changelog topic.
 
-After any error it starts again with new clients. `../pipeline/careful.py` explains the watchdog.
+After any error it starts again with new clients. `../pipeline/careful.py` explains the watchdogs.
 """
 
 import json
 import os
+import signal
 import sys
 import threading
 import time
 from contextlib import closing
 
-from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 
 COMMON = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "reconnect.backoff.max.ms": 500}
 TIMEOUT_S = 10
+
+
+def watch_start(partitions: list[TopicPartition]) -> None:
+    """Replace the process unless a record or the end of a partition comes in time."""
+    signal.signal(signal.SIGALRM, lambda *_: os.execv(sys.executable, sys.orig_argv))
+    signal.alarm(TIMEOUT_S if partitions else 0)
+
+
+def is_record(message: Message) -> bool:
+    if not message.error() or message.error().code() == KafkaError._PARTITION_EOF:
+        signal.alarm(0)
+    return not message.error()
 
 
 def add(payment: Message, balances: dict[str, int], consumer: Consumer, producer: Producer) -> None:
@@ -39,9 +52,14 @@ def add(payment: Message, balances: dict[str, int], consumer: Consumer, producer
 def process(consumer: Consumer, producer: Producer) -> None:
     producer.init_transactions(TIMEOUT_S)  # aborts what an earlier process of this instance left open
     states: dict[int, dict[str, int]] = {}
-    consumer.subscribe(["payments"], on_assign=lambda *_: states.clear())
+
+    def on_assign(_: Consumer, partitions: list[TopicPartition]) -> None:
+        states.clear()
+        watch_start(partitions)
+
+    consumer.subscribe(["payments"], on_assign=on_assign)
     while True:
-        if (payment := consumer.poll(0.5)) is None or payment.error():
+        if (payment := consumer.poll(0.5)) is None or not is_record(payment):
             continue
         if payment.partition() not in states:
             (committed,) = consumer.committed([TopicPartition("payments", payment.partition())], TIMEOUT_S)
@@ -58,6 +76,7 @@ while True:
             "group.id": "accounts",
             "auto.offset.reset": "earliest",
             "enable.auto.commit": False,
+            "enable.partition.eof": True,
             "isolation.level": "read_committed",
             "session.timeout.ms": 6000,
             "heartbeat.interval.ms": 500,

@@ -11,7 +11,7 @@ from fencepost.harness.application.generated_faults import application_kinds, ge
 from fencepost.harness.application.plan import Plan, Run
 from fencepost.harness.application.scenarios import COMMITTING, SCENARIOS, Occurrence, Schedule
 from fencepost.harness.application.series import Reference, has_only_missed, lack, run_aimed
-from fencepost.harness.application.verdict import ApplicationResult, without_checker
+from fencepost.harness.application.verdict import ApplicationResult, without_checker, without_records
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
@@ -71,13 +71,15 @@ class ApplicationSubject:
             plan.longest_timeout_us,
             plan.episode_factor,
         )
-        return Run(GENERATED, seed, faults, baseline=self.reference.baseline, is_quiet=True)
+        return self.reference.run(GENERATED, seed, faults)._replace(is_quiet=True)
 
     def run_seed(self, config: CampaignConfig, seed: int) -> SeedOutcome:
         began_s, cpu_s = time.monotonic(), time.process_time()
         with ending_cleanly():
             run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)
             outcome = _outcome(run, result)
+            if not self.plan.cluster.get("records", True):  # the journal is in the store too
+                outcome.violations, outcome.details = list(map(without_records, outcome.violations)), []
             is_optional = any(one.is_optional and one.name == run.name for one in self.schedules)
             if is_optional and SCENARIOS[run.name].excuse and has_only_missed(run.name, result):
                 outcome.trouble = DID_NOT_APPLY

@@ -33,6 +33,8 @@ class Course:
     #: Such as `duplicates` and `duplicates:orders`.
     allow: list[str] = field(default_factory=list)
     recover_within_us: int | None = None
+    #: The groups that are known to commit offsets, even if a fault keeps them from their first.
+    committing: list[str] = field(default_factory=list)
 
     #: Each scenario, with the indexes of its faults.
     scenarios: list[tuple[str, range]] = field(default_factory=list)
@@ -89,6 +91,7 @@ def running_facts(execution: WireExecution, course: Course, healed_us: list[int]
         "healed_us": healed_us,
         "must_catch_up": course.must_catch_up,
         "is_service": course.is_service,
+        "committing": course.committing or None,
         "recover_within_us": course.recover_within_us,
     }
 

@@ -44,7 +44,7 @@ class Run(NamedTuple):
     """One run. faults: the arguments of `LiveCluster.inject`. baseline: the outputs that it must repeat.
 
     directory: a new one for the application's files. is_quiet: it is one of many, so its output is not shown, and
-    Ctrl-C drops it instead of checking it.
+    Ctrl-C drops it instead of checking it. committing: the groups that commit offsets in a run without faults.
     """
 
     name: str
@@ -54,6 +54,7 @@ class Run(NamedTuple):
     baseline: Outputs | None = None
     directory: Path = Path()
     is_quiet: bool = False
+    committing: Sequence[str] = ()
 
 
 #: Performs one run and checks it. It does not store it. It must be a module-level function.

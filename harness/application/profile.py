@@ -29,6 +29,7 @@ class Profile:
     partitions: those that it uses, with those of the coordinators. apis: its requests, such as `produce`.
     timeouts_us: those that its clients send: of a write, a session and a transaction.
     brokers: their ids. has_spare_broker: all partitions stay writable while any one broker is down.
+    committing: the groups that commit offsets.
     """
 
     points: Mapping[str, int]
@@ -38,6 +39,7 @@ class Profile:
     brokers: tuple[int, ...] = (1, 2, 3)
     has_spare_broker: bool = True
     mode: str = "kraft"
+    committing: tuple[str, ...] = ()
 
 
 def profile_of(result: ApplicationResult) -> Profile:
@@ -65,6 +67,7 @@ def profile_of(result: ApplicationResult) -> Profile:
         tuple(result.run.header["brokers"]),
         all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
         result.run.spec.mode,
+        tuple(sorted({one.key for one in requests if isinstance(one, AppCommit)})),
     )
 
 

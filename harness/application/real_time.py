@@ -62,7 +62,7 @@ def _shown(command: Command, run: Run, watch: ProgressListener) -> Command:
 
 
 def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: ProgressListener) -> None:
-    cluster.course.must_catch_up = plan.until_caught_up
+    cluster.course.must_catch_up, cluster.course.committing = plan.until_caught_up, list(run.committing)
     cluster.course.is_service = plan.duration_us is not None and not plan.feeds
     watch.begin("running")
     progress = ProgressWatch(cluster.server, cluster.course)

@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.course import Outputs
@@ -59,7 +60,13 @@ class Reference:
             total = self.profile.points.get(SCENARIOS[schedule.name].point(Layout([1], [0], output, "")), 0)
             number = 1 + int((turn - 1) * _STRIDE % 1 * _AIMED_SHARE * total)
             faults = [Occurrence(schedule.name, number, max(self.profile.timeouts_us, default=None))]
-        return Run(schedule.name, seed, faults, schedule.instances, self.baseline)
+        return self.run(schedule.name, seed, faults)._replace(instances=schedule.instances)
+
+    def run(self, name: str, seed: int, faults: Sequence[Any]) -> Run:
+        """Return a run with these faults."""
+        return Run(
+            name, seed, faults, baseline=self.baseline, committing=self.profile.committing if self.profile else ()
+        )
 
 
 def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, ApplicationResult]:

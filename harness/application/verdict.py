@@ -99,7 +99,7 @@ class ApplicationResult:
         data["application"]["has_records"] = with_records
         kept = data
         if not with_records:
-            violations = [{name: one[name] for name in one if name not in _PRIVATE} for one in data["violations"]]
+            violations = list(map(without_records, data["violations"]))
             kept = data | {"application": {**data["application"], "output": []}, "violations": violations}
         try:
             with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data()) as writer:
@@ -172,6 +172,11 @@ def without_checker(gap: str) -> str:
     """Return a gap without the name of the checker, if that is the one for the user's code."""
     checker, _, words = gap.partition(": ")
     return words if checker in _OWN_CHECKERS else gap
+
+
+def without_records(violation: dict[str, Any]) -> dict[str, Any]:
+    """Return a violation without the application's own text."""
+    return {name: value for name, value in violation.items() if name not in _PRIVATE}
 
 
 def check_application(

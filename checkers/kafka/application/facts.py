@@ -22,6 +22,7 @@ class Facts:
     is_service: it was to run until it is stopped. has_failed: one of its processes exited with an error.
     baseline: topic -> the [key, value] pairs of a run without faults. verified: the exit code of `--verify`.
     doubt: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
+    committing: the groups that commit offsets in a run without faults.
     """
 
     pipelines: Sequence[Sequence[str]] = ()
@@ -45,6 +46,7 @@ class Facts:
     output_ids: Sequence[str] | None = None
     verified: int | None = None
     doubt: str | None = None
+    committing: Sequence[str] = ()
 
     @classmethod
     def of(cls, header: Mapping[str, Any]) -> Self:

@@ -35,7 +35,8 @@ class Window:
 class Group:
     """A consumer group of the application, by its successful requests.
 
-    membership: its joins, leaves and assignments. has_tried_to_commit: a commit was sent, whatever became of it.
+    membership: its joins, leaves and assignments. has_tried_to_commit: a commit was sent, whatever became of it,
+    in this run or in one without faults.
     """
 
     name: str
@@ -175,7 +176,9 @@ class ApplicationReader(Reader):
         self._commit(event, event)
 
     def _group(self, event: ev.AppRequest) -> Group:
-        return self.groups.setdefault(event.key, Group(event.key))
+        return self.groups.setdefault(
+            event.key, Group(event.key, has_tried_to_commit=event.key in self.facts.committing)
+        )
 
     @handles(INVOKE)
     def _on_send(self, event: ev.AppProduce) -> None:

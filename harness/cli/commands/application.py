@@ -212,7 +212,11 @@ def cluster(**options: Any) -> int:
 
     (schedules, arguments), as_json = read_cluster(options), options["as_json"]
     if "all" in options["schedule"]:
-        schedules = [one for one in schedules if not (one.is_optional and SCENARIOS[one.name].kills)]
+        # They are injected together, so none may need the application's process, or keep brokers down for long.
+        unfit = [
+            name for name, one in SCENARIOS.items() if one.kills or one.outlasts_timeouts or one.needs_spare_broker
+        ]
+        schedules = [one for one in schedules if not (one.is_optional and one.name in unfit)]
     instances = max([options["instances"], *(schedule.instances for schedule in schedules)])
     for schedule in schedules:
         refuse_crash(schedule.name)
