@@ -15,6 +15,7 @@ from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.terminal.progress import Progress
 from fencepost.harness.text.plain import say
+from fencepost.histories.errors import InputError
 
 NOT_APPLICABLE = "not-applicable"
 NO_FAULTS, BASELINE = "no-faults", "baseline"
@@ -64,9 +65,8 @@ class Reference:
 
     def run(self, name: str, seed: int, faults: Sequence[Any]) -> Run:
         """Return a run with these faults."""
-        return Run(
-            name, seed, faults, baseline=self.baseline, committing=self.profile.committing if self.profile else ()
-        )
+        committing = () if self.profile is None else self.profile.committing
+        return Run(name, seed, faults, baseline=self.baseline, committing=committing)
 
 
 def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, ApplicationResult]:
@@ -125,6 +125,9 @@ class Series:
     def run_all(self, schedules: Sequence[Schedule]) -> list[Outcome]:
         """Run all, up to a KeyboardInterrupt. A failure without faults is the only outcome. Raises InputError."""
         scenarios = [SCENARIOS[one.name] for one in schedules if one.name in SCENARIOS]
+        for name in [one.name for one in schedules if one.name in SCENARIOS and not one.is_optional]:
+            if (why := lack(name, self.plan, _ALL_APIS)) is not None:
+                raise InputError(f"--schedule {name}: {why}; leave one of them out")
         if self.plan.needs_baseline or any(self.seed != 1 or one.outlasts_timeouts for one in scenarios):
             first = self.run_without_faults()
             assert first.result is not None
@@ -138,9 +141,8 @@ class Series:
                 outcomes.append(Outcome(schedule.name, None, not_applicable=why))
                 continue
             with self._timed(schedule.name, title if schedules[1:] or self.reference.profile else None) as (one, watch):
-                _, one.result = run_aimed(
-                    self.plan, self.reference.run_of(self.plan, schedule, self.seed, self.seed), watch
-                )
+                run = self.reference.run_of(self.plan, schedule, self.seed, turn=self.seed)
+                _, one.result = run_aimed(self.plan, run, watch)
                 watch.begin("storing the run")
                 self.plan.store(one.result, schedule.name)
             outcomes.append(one)

@@ -113,6 +113,7 @@ def test_a_campaign_ends_if_the_run_without_faults_fails(fencepost: Command) -> 
         ("--runs", 2, "--jobs", 2, "--port", 9092),
         ("--time-limit", 0),
         ("--feed", "orders"),
+        ("--schedule", "retention", "--verify", "true"),
     ],
 )
 def test_bad_input_is_one_line(fencepost: Command, arguments: tuple[object, ...]) -> None:
@@ -175,3 +176,13 @@ def test_progress_is_demanded_while_a_broker_is_down_if_the_rest_suffices(
     options = ("--topic", f"orders:1:{replicas}", "--feed", "orders:20/s", "--duration", "1s", "--recover-within", "3s")
     _, out, _ = fencepost("exec", "--json", *options, "--schedule", "broker-stays-down", *program(STUCK))
     assert json.loads(out)["verdict"] == verdict
+
+
+@pytest.mark.soak
+def test_a_group_that_commits_without_faults_must_reach_its_first_commit(fencepost: Command) -> None:
+    """With a seed, a run without faults comes first. Only in that one does this consumer commit."""
+    source = STUCK.replace("consumer.commit(", "os.path.exists('ran') or consumer.commit(")
+    source = source.replace("time.sleep(600)", "open('ran', 'w'); time.sleep(600)")
+    options = ("--feed", "orders:1/s", "--duration", "1s", "--recover-within", "9s", "--seed", 2)
+    _, data = executed(fencepost, *options, "--schedule", "leader-crash", *program(source))
+    assert [one["rule"] for one in data["violations"]] == ["ConsumerProgress"]
