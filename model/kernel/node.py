@@ -296,8 +296,8 @@ class Node(Process):
 
 
 def _is_message(entry: Timer) -> bool:
-    """Return whether a backlog entry arrived over the network."""
-    return entry[CALLBACK].__name__ in ("deliver", "deliver_response", "end_stream")
+    """Return whether a backlog entry arrived over the network. A timer may be a `partial`, which has no name."""
+    return getattr(entry[CALLBACK], "__name__", "") in ("deliver", "deliver_response", "end_stream")
 
 
 def _connection_of(message: Timer) -> Connection:

@@ -1,5 +1,7 @@
 """The kernel: event order, connections under cuts, and the effects of a pause, a kill and a power loss."""
 
+from functools import partial
+
 import pytest
 from kernel_nodes import kinds, stall_disk, two_nodes
 
@@ -90,6 +92,16 @@ def test_a_paused_process_handles_nothing_and_finds_everything_when_it_resumes()
         assert all(time_us == 50_000 for _, _, time_us in two.seen)
         orders.add(tuple(kind for kind, _ in kinds(two)))
     assert orders == {("timer", "ping"), ("ping", "timer")}, "either the old beliefs or the news come first"
+
+
+def test_a_timer_without_a_name_survives_a_pause() -> None:
+    simulation, _, _, two = two_nodes()
+    two.pause()
+    two.schedule(500, partial(two.on_timer, 0))
+    simulation.scheduler.run_until(1_000)
+    two.resume()
+    simulation.scheduler.run_until(2_000)
+    assert kinds(two) == [("timer", 0)]
 
 
 def test_data_in_the_socket_is_read_after_the_connection_died() -> None:
