@@ -42,6 +42,8 @@ MAJORITY_LOST = Reason("majority-lost", "A majority of the voters is gone perman
 NODE_MISSING = Reason("outside-the-core", "Recovery needs a node that a permanent fault still affects.")
 UNREGISTERED = Reason("unregistered-on-request", "An administrator unregistered the broker.")
 BUSY_APPLICATION = Reason("busy-application", "An application did not poll, or an ACL kept it out of its group.")
+MOVED_CLOCK = Reason("moved-clock", "A fault moved the wall clock with which the node measures that time.")
+RESUMED_EPOCH = Reason("resumed-epoch", "ZooKeeper mode: a leader or coordinator restarted within its epoch.")
 CATASTROPHE = Reason("beyond-what-is-promised", "A catastrophic fault had destroyed what the rule rests on.")
 
 REASONS = (
@@ -61,6 +63,8 @@ REASONS = (
     LOST_WITH_LOG,
     WEAK_ACKS,
     BUSY_APPLICATION,
+    MOVED_CLOCK,
+    RESUMED_EPOCH,
 )
 
 

@@ -225,6 +225,10 @@ class FaultWindows(Consumer):
         """Whether the process runs and is not paused."""
         return node not in self._down
 
+    def has_moved_clock(self, node: int) -> bool:
+        """Whether a fault has moved the node's wall clock while its current process ran."""
+        return node in self._moved_clocks
+
     def is_offline(self, partition: str, broker: int) -> bool:
         """Whether the broker's replica of a partition (`orders-0/<topic id>`) is in a failed log directory."""
         return bool(self._offline) and (partition.partition("/")[0], broker) in self._offline

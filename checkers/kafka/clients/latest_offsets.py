@@ -4,8 +4,8 @@ The offset is not above every high watermark of the partition. It is not below t
 the request, unless a later leader committed them. Example: a new leader responds with its high watermark of 7, although
 its predecessor had committed 9 records.
 
-The response names no topic id, so the lower bound is not checked after a topic was created again. It is not checked
-either after a loss of records, or after a leader restarted within its epoch, which happens only in ZooKeeper mode. At
+The response names no topic id, so the lower bound is not checked after a topic was created again. After a loss of
+records, or a leader's restart within its epoch (ZooKeeper mode), it follows only from what is committed afterwards. At
 read_committed the response is the last stable offset, which `LsoIsRight` checks.
 """
 
@@ -15,8 +15,7 @@ from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import LOST_WITH_LOG
-from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.policy.causes import LOST_WITH_LOG, RESUMED_EPOCH
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -65,14 +64,12 @@ class LatestOffsets(BaseChecker):
             return
         for partition in partitions:
             marks = [one for one in partition.marks if one.event < invoked and one.epoch <= epoch and offset < one.end]
-            if marks and marks[-1].event < _last_setback(partition):
+            if not marks:
+                continue
+            if any(marks[-1].event < loss.start.event.index for loss in partition.losses()):
                 self.skip(RULE, LOST_WITH_LOG)
-            elif marks:
+            elif any(start.resumed and marks[-1].event < start.event.index for start in partition.starts):
+                self.skip(RULE, RESUMED_EPOCH)
+            else:
                 message = f"{words}, but {marks[-1].end} records were committed before the request"
                 self.report(RULE, message, event, (marks[-1].event,))
-
-
-def _last_setback(partition: PartitionLedger) -> int:
-    """Return the index of the last start of a leader that lacked records, or that resumed from its checkpoint."""
-    starts = [*(loss.start for loss in partition.losses()), *(start for start in partition.starts if start.resumed)]
-    return max((start.event.index for start in starts), default=-1)

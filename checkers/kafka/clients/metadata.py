@@ -11,8 +11,8 @@ In ZooKeeper mode, several deletions of one topic may succeed, because each find
 A deletion that matches no client's request only frees the name. It comes from an operator, or from a new ZooKeeper-mode
 controller that finishes a deletion by name after the topic was recreated.
 
-Reads are checked in `metadata.reads`, because a broker answers them from its own metadata image, which may be stale. A
-history whose committed metadata contradicts itself (the quorum lost its disks) is not checked.
+Reads are checked in `metadata.reads`, because a broker answers them from its own metadata image, which may be stale.
+Once the committed metadata contradicts itself (the quorum lost its disks), later writes are counted as skipped.
 """
 
 from dataclasses import dataclass

@@ -31,6 +31,7 @@ from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
+from fencepost.checkers.policy.causes import RESUMED_EPOCH
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
@@ -180,9 +181,13 @@ class ClientOffsets(BaseChecker):
             for (group, epoch), fetches in self._fetched.items():
                 if self._is_loaded_once(group, epoch):
                     self._check(group, epoch, fetches, self._last)
+                else:
+                    self.skip(OFFSETS, RESUMED_EPOCH)
             for (group, epoch), joins in self._joins.items():
                 if self._is_loaded_once(group, epoch):
                     self._check_generations(group, epoch, joins, self._last)
+                else:
+                    self.skip(GENERATIONS, RESUMED_EPOCH)
             if self._unknown:
                 self.notes.append(
                     f"the coordinators accepted {resolved} of {count(self._unknown, 'indeterminate commit')}; "

@@ -21,6 +21,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, timed_rule
+from fencepost.checkers.policy.causes import MOVED_CLOCK
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.vocabulary import NodeStarted, NodeStopped, RaftFetch, RaftState, RaftVoters
@@ -85,6 +86,8 @@ class StaleLeader(DeadlineChecker):
             self.restart(self._resignation, max(start, fetches[-needed]), node)
 
     def _resignation_needs(self, clock: Clock) -> Iterator[Needs]:
+        if self.state.faults.has_moved_clock(clock.node) and self.is_new(clock.start.index):
+            self.skip(STALE_LEADER, MOVED_CLOCK)
         if others := len(set(self.state.voters.of(clock.node)) - {clock.node}):
             yield Needs((clock.node,), extra_us=self._window_us if others > 2 else 0, only_timers=True)
 

@@ -10,6 +10,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.checkers.policy.causes import MOVED_CLOCK
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 
@@ -57,11 +58,16 @@ class Timeouts(BaseChecker):
         """Only members since the epoch began count. The lag of followers is measured with the wall clock."""
         timeline, node, key = self.state.timeline, event.node, event.key
         start = timeline.last(event.index, ev.LeaderStart, node=node, key=key)
-        if start is None or node in self.state.faults.clocks.until_us:
+        if start is None:
             return
         isrs = [change.isr for change in timeline.later(start.index, ev.IsrChanged, node=node, key=key)]
-        if removed := set(start.isr).intersection(*isrs).difference(event.isr):
-            timeout_us = self.header["timing"]["replica_lag_time_max_us"]
+        removed = set(start.isr).intersection(*isrs).difference(event.isr)
+        if not removed:
+            return
+        clocks, timeout_us = self.state.faults.clocks.until_us, self.header["timing"]["replica_lag_time_max_us"]
+        if event.time_us - start.time_us < timeout_us and clocks.get(node, -1) >= start.time_us:
+            self.skip(EARLY, MOVED_CLOCK)
+        else:
             self._check(event, f"{sorted(removed)} from the ISR of {key}", timeout_us, ev.LeaderStart, key)
 
     def _check(

@@ -254,6 +254,33 @@ def retry_duplicate(bug):
     )
 
 
+@scenario(causes.RESUMED_EPOCH, "LatestOffsetCommitted")
+def resumed_epoch(bug):
+    """The leader starts again from its checkpoint. Beside: it lists what was never committed."""
+    history = Cluster(mode="zk")
+    history.dies(1)
+    history.leads(1, 0, (1, 2, 3), high_watermark=1)
+    history.asks("list-offsets", KEY, {}, OK, {"offset": 3 if bug == BESIDE else 1}, leader_epoch=0)
+    if bug == AFTER:
+        history.everyone_writes(0, "r2")
+        history.reaches(1, 0, 3, (1, 2, 3))
+        history.asks("list-offsets", KEY, {}, OK, {"offset": 2}, leader_epoch=0)
+    return history.with_bug(None, 1, 0)
+
+
+@scenario(causes.MOVED_CLOCK, "NoEarlyTimeout")
+def moved_clock(bug):
+    """A leader drops a follower at once. Beside: another broker does. After: it does so again in its next epoch."""
+    history = Cluster(timing={"replica_lag_time_max_us": SECOND})
+    history.add(FAULT, "clock-jump", value={"nodes": [1], "offset_us": SECOND})
+    history.proposes(1, 0, 0, (1, 2), (0, 1))
+    if bug is not None:
+        leader = 2 if bug == BESIDE else 1
+        history.leads(leader, 1, (1, 2, 3))
+        history.proposes(leader, 1, 1, (1, 2), (0, 1))
+    return checked(history.header, history.events, "timeouts")
+
+
 @scenario(causes.WIPED_DISK, "ZkTotalOrder", "ZkCommittedTxnDurable")
 def wiped_zookeeper_disk(bug):
     history, first, later = ZooKeeperHistory(), 1 << 32 | 1, 2 << 32 | 1
