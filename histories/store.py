@@ -7,6 +7,8 @@
 | `results.json` | verdict, digest, violations and expected losses |
 | `replay.txt` | the command that repeats the run |
 | `recording.gz` | only of a real application: all that it sent, with its records |
+| `output.json` | only of an application in virtual time: the lines that it printed |
+| `command.json` | only of an application in virtual time: what runs it again |
 | `logs/1.log` | only of servers that Fencepost started: the log of each node |
 | `report.html` | the report, written for a failure or on demand |
 
@@ -39,7 +41,7 @@ from fencepost.histories.streamed_json import json_rows
 from fencepost.histories.text import decoded
 
 SPEC, HISTORY, RESULTS, REPLAY, REPORT = "spec.json", "history.jsonl", "results.json", "replay.txt", "report.html"
-RECORDING, LOGS = "recording.gz", "logs"
+RECORDING, OUTPUT, COMMAND, LOGS = "recording.gz", "output.json", "command.json", "logs"
 UNFINISHED = ".unfinished-"
 #: How much of a file is read to recognise it.
 HEAD_BYTES = 65_536
@@ -55,6 +57,8 @@ _SIGNATURES = {
     RESULTS: rb'\{.*"verdict":',
     REPLAY: rb"fencepost [^\n]*\n?\Z",
     RECORDING: rb"fencepost-recording ",
+    OUTPUT: rb'\{"lines": \[\n',
+    COMMAND: rb'\{"signature": ',
     REPORT: REPORT_SIGNATURE,
 }
 

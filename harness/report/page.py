@@ -25,6 +25,7 @@ _SCRIPTS = (
     "rows.js",
     "partition_row.js",
     "client_row.js",
+    "output_row.js",
     "charts.js",
     "order.js",
     "marks.js",

@@ -13,6 +13,7 @@ from fencepost.checkers.core.findings import INVALID
 from fencepost.harness.analysis.past import TRAFFIC
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.picture import explained_violations, picture
+from fencepost.harness.runs.output_lines import read_lines
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
@@ -134,8 +135,9 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
     """Return the packed picture of as many events as fit into `room` bytes, and a note if some were left out."""
     with malformed_events_reported(run):
         violations = explained_violations(run.header, run.events, run.results.get("violations", []))
+    lines = read_lines(run.directory)
     for events in _shorter_and_shorter(run):
-        text = packed(run_picture(run, events, violations))
+        text = packed({**run_picture(run, events, violations), "output": lines})
         if len(text) <= room:
             break
     missing = len(run.events) - len(events)

@@ -94,6 +94,7 @@ class Timeline {
       ],
       ...rowsOf(partitions.filter(lane => !isAbout(lane))),
       clients.map(([client, name]) => new ClientRow(name, byClient.get(client), this.events, picture, client)),
+      outputRows(picture.output || []),
       isFolded || operations.length < CHARTED
         ? []
         : [new RateRow(operations, this.events), new LatencyRow(operations, this.events)],
@@ -334,10 +335,15 @@ class Timeline {
   click(event) {
     const position = this.eventAt(event.offsetX, event.offsetY);
     if (position !== null) this.chosen(position);
+    else this.rowAt(event.offsetY)?.writeAround?.(this.view().x.invert(event.offsetX));
+  }
+
+  rowAt(y) {
+    return this.rows.find(each => each.top <= y && y < each.top + each.height);
   }
 
   hover(event) {
-    const row = this.rows.find(each => each.top <= event.offsetY && event.offsetY < each.top + each.height);
+    const row = this.rowAt(event.offsetY);
     const time = this.view().x.invert(event.offsetX);
     this.hovered(row && event.offsetX > LABELS ? `${seconds(time)}  ${row.label}  ${row.describe(time)}` : null);
   }
