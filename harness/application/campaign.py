@@ -83,7 +83,7 @@ class ApplicationSubject:
             is_optional = any(one.is_optional and one.name == run.name for one in self.schedules)
             if is_optional and SCENARIOS[run.name].excuse and has_only_missed(run.name, result):
                 outcome.trouble = DID_NOT_APPLY
-            if config.stores(outcome):
+            if config.stores(outcome) and not config.is_remote:
                 self.plan.store(result, run.name)
         outcome.run_directory, outcome.unstored = result.data["run_directory"], result.data["unstored"]
         return replace(outcome, wall_seconds=time.monotonic() - began_s, cpu_seconds=time.process_time() - cpu_s)

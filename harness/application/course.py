@@ -1,7 +1,8 @@
 """What the harness knows about an application's run, beside its history. It goes into the history's header."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap
@@ -19,6 +20,8 @@ class Verification(NamedTuple):
 
     code: int
     output: list[str]
+    #: It stands for an assertion of a test.
+    is_assertion: bool = False
 
 
 @dataclass(slots=True)
@@ -55,6 +58,9 @@ class Course:
     #: It was meant to run until it is stopped, so an early exit with input left is not on purpose.
     is_service: bool = False
 
+    #: It ran inside the simulation, and was stopped with this message for what cannot be simulated.
+    is_virtual: bool = False
+    unsupported: str | None = None
     #: Ctrl-C has ended it.
     is_interrupted: bool = False
     #: A seed has chosen when its faults come, so they may come at its very end.
@@ -65,6 +71,9 @@ class Course:
     used_apis: set[str] = field(default_factory=set)
     #: Why a lack of progress or a failed `--verify` need not be the application's fault, or None.
     doubt: str | None = None
+
+    #: Further files of the stored run, which hold the application's text: name -> what writes it.
+    files: dict[str, Callable[[Path], None]] = field(default_factory=dict)
 
     #: The lines of `--input-ids` and `--output-ids`.
     input_ids: list[str] | None = None
@@ -109,6 +118,7 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         "has_failed": bool(course.failures),
         "doubt": course.doubt,
         "verified": None if course.verification is None else course.verification.code,
+        "is_assertion": (course.verification is not None and course.verification.is_assertion) or None,
     }
     for name, ids in (("input_ids", course.input_ids), ("output_ids", course.output_ids)):
         facts[name] = None if ids is None else contents.hashes(one.encode(errors="replace") for one in ids)

@@ -1,14 +1,13 @@
 """`--feed`: writes an application's input at a steady rate while it runs."""
 
 import threading
-import time
 from collections.abc import Sequence
 from typing import Self
 
+from fencepost.harness.application.cluster_server import ClusterServer
 from fencepost.harness.application.plan import Feed
 from fencepost.harness.application.topic_access import Writer, new_record
 from fencepost.harness.wire.codec.batches import ClientRecord
-from fencepost.harness.wire.server import WireServer
 from fencepost.histories.errors import InputError
 
 #: The ids of each feed begin at a multiple of this, so that they differ from those of a setup and of other feeds.
@@ -28,15 +27,14 @@ class Feeder:
     failure: why it has given up, or None.
     """
 
-    def __init__(self, server: WireServer, feeds: Sequence[Feed], duration_us: int) -> None:
-        self._feeds, self._duration_us = feeds, duration_us
+    def __init__(self, server: ClusterServer, feeds: Sequence[Feed], duration_us: int) -> None:
+        self._server, self._feeds, self._duration_us = server, feeds, duration_us
         self._is_over = threading.Event()
         self._writer = Writer(server, self._is_over)
-        self._thread = threading.Thread(target=self._run, name="fencepost feed", daemon=True)
         self.failure: str | None = None
 
     def __enter__(self) -> Self:
-        self._thread.start()
+        self._thread = self._server.in_background(self._run)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -49,9 +47,10 @@ class Feeder:
         return not self._thread.is_alive()
 
     def _run(self) -> None:
-        began_s, elapsed_us, written = time.monotonic(), 0, [0] * len(self._feeds)
-        while self._feeds and elapsed_us < self._duration_us and not self._is_over.wait(_TICK_S):
-            elapsed_us = min(self._duration_us, round((time.monotonic() - began_s) * 1_000_000))
+        began_s, elapsed_us, written = self._server.monotonic_s(), 0, [0] * len(self._feeds)
+        while self._feeds and elapsed_us < self._duration_us and not self._is_over.is_set():
+            self._server.sleep(_TICK_S)
+            elapsed_us = min(self._duration_us, round((self._server.monotonic_s() - began_s) * 1_000_000))
             for index, feed in enumerate(self._feeds):
                 numbers, written[index] = range(written[index], feed.due(elapsed_us)), feed.due(elapsed_us)
                 try:

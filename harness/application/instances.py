@@ -14,16 +14,17 @@ import subprocess
 import sys
 import threading
 import time
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
+from fencepost.harness.application.cluster_server import ClusterServer
 from fencepost.harness.application.output_tail import STDOUT, Guard, LinePipe, OutputTail
 from fencepost.harness.real.system.signals import deferred
 from fencepost.harness.runtime.shell import ShellCommand
-from fencepost.harness.wire.server import WireServer
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
@@ -59,15 +60,25 @@ class Command(NamedTuple):
     on_exit: Callable[[int, int], None] | None = None
 
 
+class Process(Protocol):
+    """The part of `subprocess.Popen` that a supervisor uses."""
+
+    @property
+    def pid(self) -> int: ...
+
+    def poll(self) -> int | None: ...
+
+    def wait(self, timeout: float | None = None) -> int: ...
+
+
 @dataclass(slots=True)
-class _Instance:
+class Instance:
     """is_up, is_paused: the state of its host. is_killed: a fault has killed its process, or has asked it to end."""
 
     number: int
     is_up: bool
     is_paused: bool
-    process: subprocess.Popen[bytes] | None = None
-    lines: LinePipe | None = None
+    process: Process | None = None
     is_killed: bool = False
     is_done: bool = False
     starts: int = 0
@@ -75,42 +86,26 @@ class _Instance:
     failures: int = 0
 
 
-class Supervisor:
-    """Runs the first `number` instances, in a thread of its own. No process is left after `close`.
+class Supervisor(ABC):
+    """Runs the first `number` instances. No process is left after `close`.
 
     failures: how they failed, a line each. missed: the faults that found no process. kills: those that ended one.
     variables: further ones for the environment.
     has_ended: an instance has failed, or all that were started have ended by themselves.
     """
 
-    def __init__(self, server: WireServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
+    def __init__(self, server: ClusterServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
         self._server, self._command, self._variables = server, command, variables
-        self._mark = secrets.token_hex(8)
         self.failures: list[str] = []
         self.missed: list[str] = []
         self.kills = 0
-        self._tail = OutputTail(command.output, command.guard)
-        self._thread = threading.Thread(target=self._run, name="fencepost supervisor", daemon=True)
         self._is_closing = self.has_ended = False
-        self._watchdog = subprocess.Popen(
-            ["/bin/sh", "-c", _WATCHDOG],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            start_new_session=True,
-            bufsize=0,
-        )
         with server.locked() as execution:
             self._instances = {
-                host.node_id: _Instance(index, host.running, host.paused)
+                host.node_id: Instance(index, host.running, host.paused)
                 for index, host in enumerate(execution.hosts[:number])
             }
             execution.recorder.subscribe(self._on_event)
-
-    @property
-    def output(self) -> list[str]:
-        """The last lines that the processes printed. Read it after `close`."""
-        return list(self._tail.lines)
 
     @property
     def restarts(self) -> int:
@@ -118,39 +113,42 @@ class Supervisor:
         return sum(max(0, instance.starts - 1) for instance in self._instances.values())
 
     @property
+    @abstractmethod
+    def output(self) -> list[str]:
+        """The last lines that the processes printed. Read it after `close`."""
+
+    @property
+    @abstractmethod
     def starved_share(self) -> float:
         """The largest share of its life for which a thread of a running instance has waited for a CPU."""
-        now_s, running = time.monotonic(), [(one.process, one.started_s) for one in self._instances.values()]
-        return max((_cpu_wait_s(one.pid) / (now_s - since_s) for one, since_s in running if one is not None), default=0)
 
+    @abstractmethod
     def start(self) -> None:
         """Start the instances whose hosts are up. Raises InputError if the program cannot be started."""
-        with _uninterrupted() as interrupted:
-            for instance in self._instances.values():
-                self._look_after(instance)
-            self._thread.start()
-        if interrupted.is_set():
-            raise KeyboardInterrupt
 
+    @abstractmethod
     def wait(self, limit_s: float) -> bool:
         """Wait until `has_ended`, for at most this time, and return it."""
-        deadline = time.monotonic() + limit_s
-        while not self.has_ended and time.monotonic() < deadline:
-            time.sleep(_POLL_S)
-        return self.has_ended
 
+    @abstractmethod
     def close(self) -> None:
         """Ask the processes to end, then kill what is left. From now on, faults do not reach them."""
-        with _uninterrupted():
-            with self._server.locked():
-                self._is_closing = True
-            if self._thread.is_alive():
-                self._thread.join()
-            self._end_processes()
-            _kill_marked(f"{_MARK}={self._mark}".encode())
-            self._tell_watchdog()
-            self._watchdog.communicate()
-            self._tail.close()
+
+    @abstractmethod
+    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
+        """Start a process with these further environment variables. Raises InputError."""
+
+    @abstractmethod
+    def _signal(self, instance: Instance, *numbers: int) -> None:
+        """Send signals to the instance's process, if it has one."""
+
+    @abstractmethod
+    def _read_last_lines(self, instance: Instance) -> None:
+        """Give the command's listener the rest of the output of a process that has ended."""
+
+    @abstractmethod
+    def _on_processes_changed(self) -> None:
+        """Called when an instance has got or lost its process."""
 
     def _on_event(self, event: Event) -> None:
         """Called in the cluster's thread, which holds its lock."""
@@ -175,28 +173,27 @@ class Supervisor:
             self.kills += is_running and not instance.is_up
             number = signal.SIGTERM if is_shutdown else signal.SIGKILL
         if is_running and event.f != "node-started":
-            _signal(instance, number)
+            self._signal(instance, number)
 
-    def _run(self) -> None:
-        while not (self._is_closing or self.has_ended):
-            time.sleep(_POLL_S)
-            try:
-                for instance in self._instances.values():
-                    self._look_after(instance)
-            except InputError as error:
-                self.failures.append(str(error))
-            started = [instance.is_done for instance in self._instances.values() if instance.starts]
-            self.has_ended = bool(self.failures) or (bool(started) and all(started))
+    def _look(self) -> None:
+        """Note the processes that have ended, and start those that are due."""
+        try:
+            for instance in self._instances.values():
+                self._look_after(instance)
+        except InputError as error:
+            self.failures.append(str(error))
+        started = [instance.is_done for instance in self._instances.values() if instance.starts]
+        self.has_ended = bool(self.failures) or (bool(started) and all(started))
 
-    def _look_after(self, instance: _Instance) -> None:
+    def _look_after(self, instance: Instance) -> None:
         process = instance.process
-        if process is not None and process.poll() is not None:
-            _signal(instance, signal.SIGKILL)  # its children
-            _read_last_lines(instance)
+        if process is not None and (code := process.poll()) is not None:
+            self._signal(instance, signal.SIGKILL)  # its children
+            self._read_last_lines(instance)
             with self._server.locked():
                 instance.process = None
-                self._note_end(instance, process.returncode)
-            self._tell_watchdog()
+                self._note_end(instance, code)
+            self._on_processes_changed()
         if (
             instance.process is None
             and instance.is_up
@@ -204,7 +201,7 @@ class Supervisor:
         ):
             self._start(instance)
 
-    def _note_end(self, instance: _Instance, code: int) -> None:
+    def _note_end(self, instance: Instance, code: int) -> None:
         if instance.is_killed:
             return
         if self._command.on_exit is not None:
@@ -214,74 +211,139 @@ class Supervisor:
         if code != 0 and instance.is_done:
             self.failures.append(_failure(instance, code))
 
-    def _start(self, instance: _Instance) -> None:
+    def _start(self, instance: Instance) -> None:
         servers = self._server.bootstrap_servers(instance.number)
         values = {"bootstrap": servers, "instance": str(instance.number)}
         words = _words(
             self._command, values | {"run_dir": self._variables[RUN_DIR]} if RUN_DIR in self._variables else values
         )
-        environment = {
-            "PYTHONUNBUFFERED": "1",
-            **os.environ,
-            **self._variables,
-            "KAFKA_BOOTSTRAP_SERVERS": servers,
-            "FENCEPOST_INSTANCE": str(instance.number),
-            **(self._command.variables[instance.number] if self._command.variables else {}),
-            _MARK: self._mark,
-        }
-        if self._command.listener is not None:
-            instance.lines = LinePipe(partial(self._command.listener, instance.number))
-        is_alone = len(self._instances) == 1 and self._command.output is not None
-        has_input = is_alone and not instance.starts and not os.isatty(0)
-        try:
-            process = subprocess.Popen(
-                words,
-                env=environment,
-                stdin=None if has_input else subprocess.DEVNULL,
-                stdout=self._tail.stdout if instance.lines is None else instance.lines.inlet,
-                stderr=self._tail.stderr,
-                start_new_session=True,
-            )
-        except (OSError, ValueError) as error:
-            raise InputError(
-                f"{words[0]}: the command cannot be started: {getattr(error, 'strerror', None) or error}"
-            ) from None
+        own = {"KAFKA_BOOTSTRAP_SERVERS": servers, "FENCEPOST_INSTANCE": str(instance.number)}
+        own |= self._command.variables[instance.number] if self._command.variables else {}
+        process = self._spawn(instance, words, {**self._variables, **own})
         with self._server.locked():
             instance.process, instance.starts, instance.is_killed = process, instance.starts + 1, not instance.is_up
-            instance.started_s = time.monotonic()
+            instance.started_s = self._server.monotonic_s()
             if instance.is_killed or instance.is_paused:
-                _signal(instance, signal.SIGKILL if instance.is_killed else signal.SIGSTOP)
-        self._tell_watchdog()
+                self._signal(instance, signal.SIGKILL if instance.is_killed else signal.SIGSTOP)
+        self._on_processes_changed()
 
-    def _tell_watchdog(self) -> None:
+    def _end_processes(self) -> None:
+        instances = self._instances.values()
+        for instance in instances:
+            self._signal(instance, signal.SIGTERM, signal.SIGCONT)
+        deadline = self._server.monotonic_s() + _STOP_S
+        for instance in instances:
+            if instance.process is not None:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    code = instance.process.wait(max(0.0, deadline - self._server.monotonic_s()))
+                    if code not in (0, -signal.SIGTERM, 128 + signal.SIGTERM) and not (
+                        instance.is_killed or self.failures
+                    ):
+                        self.failures.append(_failure(instance, code))
+                self._signal(instance, signal.SIGKILL)
+                instance.process.wait()
+                instance.process = None
+            self._read_last_lines(instance)
+
+
+class RealSupervisor(Supervisor):
+    """Looks after the processes in a thread of its own."""
+
+    def __init__(self, server: ClusterServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
+        super().__init__(server, command, number, variables)
+        self._mark = secrets.token_hex(8)
+        self._tail = OutputTail(command.output, command.guard)
+        self._lines: dict[int, LinePipe] = {}
+        self._thread = threading.Thread(target=self._run, name="fencepost supervisor", daemon=True)
+        self._watchdog = subprocess.Popen(
+            ["/bin/sh", "-c", _WATCHDOG],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            bufsize=0,
+        )
+
+    @property
+    def output(self) -> list[str]:
+        return list(self._tail.lines)
+
+    @property
+    def starved_share(self) -> float:
+        now_s, running = time.monotonic(), [(one.process, one.started_s) for one in self._instances.values()]
+        return max((_cpu_wait_s(one.pid) / (now_s - since_s) for one, since_s in running if one is not None), default=0)
+
+    def start(self) -> None:
+        with _uninterrupted() as interrupted:
+            for instance in self._instances.values():
+                self._look_after(instance)
+            self._thread.start()
+        if interrupted.is_set():
+            raise KeyboardInterrupt
+
+    def wait(self, limit_s: float) -> bool:
+        deadline = time.monotonic() + limit_s
+        while not self.has_ended and time.monotonic() < deadline:
+            time.sleep(_POLL_S)
+        return self.has_ended
+
+    def close(self) -> None:
+        with _uninterrupted():
+            with self._server.locked():
+                self._is_closing = True
+            if self._thread.is_alive():
+                self._thread.join()
+            self._end_processes()
+            _kill_marked(f"{_MARK}={self._mark}".encode())
+            self._on_processes_changed()
+            self._watchdog.communicate()
+            self._tail.close()
+
+    def _run(self) -> None:
+        while not (self._is_closing or self.has_ended):
+            time.sleep(_POLL_S)
+            self._look()
+
+    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
+        is_alone = len(self._instances) == 1 and self._command.output is not None
+        has_input = is_alone and not instance.starts and not os.isatty(0)
+        stdout = self._tail.stdout
+        if self._command.listener is not None:
+            self._lines[instance.number] = LinePipe(partial(self._command.listener, instance.number))
+            stdout = self._lines[instance.number].inlet
+        return start_program(
+            words,
+            {**variables, _MARK: self._mark},
+            stdin=None if has_input else subprocess.DEVNULL,
+            stdout=stdout,
+            stderr=self._tail.stderr,
+            start_new_session=True,
+        )
+
+    def _signal(self, instance: Instance, *numbers: int) -> None:
+        for number in numbers if instance.process is not None else ():
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.killpg(instance.process.pid, number)  # type: ignore[union-attr]
+
+    def _read_last_lines(self, instance: Instance) -> None:
+        if instance.number in self._lines:
+            self._lines.pop(instance.number).close()
+
+    def _on_processes_changed(self) -> None:
         assert self._watchdog.stdin is not None
         groups = [f"-{instance.process.pid}" for instance in self._instances.values() if instance.process is not None]
         with contextlib.suppress(OSError):
             self._watchdog.stdin.write(f"{' '.join(groups)}\n".encode())
 
-    def _end_processes(self) -> None:
-        instances = self._instances.values()
-        for instance in instances:
-            _signal(instance, signal.SIGTERM, signal.SIGCONT)
-        deadline = time.monotonic() + _STOP_S
-        for instance in instances:
-            if instance.process is not None:
-                with contextlib.suppress(subprocess.TimeoutExpired):
-                    code = instance.process.wait(max(0.0, deadline - time.monotonic()))
-                    if code not in (0, -signal.SIGTERM, 128 + signal.SIGTERM) and not (
-                        instance.is_killed or self.failures
-                    ):
-                        self.failures.append(_failure(instance, code))
-                _signal(instance, signal.SIGKILL)
-                instance.process.wait()
-                instance.process = None
-            _read_last_lines(instance)
 
-
-def _read_last_lines(instance: _Instance) -> None:
-    if instance.lines is not None:
-        instance.lines.close()
-        instance.lines = None
+def start_program(words: Sequence[str], variables: Mapping[str, str], **options: Any) -> "subprocess.Popen[bytes]":
+    """Start a program with further environment variables, and these options of `Popen`. Raises InputError."""
+    try:
+        return subprocess.Popen(words, env={"PYTHONUNBUFFERED": "1", **os.environ, **variables}, **options)
+    except (OSError, ValueError) as error:
+        raise InputError(
+            f"{words[0]}: the command cannot be started: {getattr(error, 'strerror', None) or error}"
+        ) from None
 
 
 def _uninterrupted() -> contextlib.AbstractContextManager[threading.Event]:
@@ -298,13 +360,7 @@ def _words(command: Command, values: Mapping[str, str]) -> list[str]:
     return [re.sub(r"\{(\w+)\}", lambda found: values.get(found[1], found[0]), word) for word in command.words]
 
 
-def _signal(instance: _Instance, *numbers: Any) -> None:
-    for number in numbers if instance.process is not None else ():
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(instance.process.pid, number)  # type: ignore[union-attr]
-
-
-def _failure(instance: _Instance, code: int) -> str:
+def _failure(instance: Instance, code: int) -> str:
     how = f"exited with code {code}" if code > 0 else f"was ended by signal {-code}"
     return f"the command failed: instance {instance.number} {how}"
 

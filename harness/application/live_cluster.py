@@ -4,7 +4,6 @@ import contextlib
 import copy
 import re
 import secrets
-import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -15,10 +14,11 @@ from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.application import arguments
 from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.application.checking_commands import CheckingCommands
+from fencepost.harness.application.cluster_server import ClusterServer
 from fencepost.harness.application.control import routes_of
 from fencepost.harness.application.control_port import ControlPort
 from fencepost.harness.application.course import Course, Outputs
-from fencepost.harness.application.instances import RUN_DIR, Command, Supervisor
+from fencepost.harness.application.instances import RUN_DIR, Command, RealSupervisor, Supervisor
 from fencepost.harness.application.output_tail import LINES
 from fencepost.harness.application.profile import timeouts_us_of
 from fencepost.harness.application.scenarios import SCENARIOS, Layout, Occurrence
@@ -36,7 +36,7 @@ from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.server import LOOPBACK, WireServer
-from fencepost.harness.wire.spec import wire_spec
+from fencepost.harness.wire.spec import WireSpec, wire_spec
 from fencepost.histories.durations import duration, rough_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
@@ -154,7 +154,7 @@ class LiveCluster:
         run = replace(spec.run, bugs=bugs, shape=shape, excuses=not strict)
         users = read_users(users)
         spec = replace(spec, run=run, contents=contents, users=users.passwords)
-        self.server = WireServer(spec, host, port, advertised_host)
+        self.server = self._new_server(spec, host, port, advertised_host)
         with contextlib.ExitStack() as opened:
             opened.callback(self.server.stop)
             self.security = Security(users, tls, client_certs, (host, advertised_host or host))
@@ -173,6 +173,17 @@ class LiveCluster:
         self._writer = Writer(self.server)
         self._supervisors: list[Supervisor] = []
         self._has_ended = False
+
+    def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> ClusterServer:
+        return WireServer(spec, host, port, advertised_host)
+
+    def new_supervisor(self, command: Command, instances: int) -> Supervisor:
+        """Return a supervisor for the first instances, not yet started."""
+        return RealSupervisor(self.server, command, instances, self.variables)
+
+    def _serving_commands(self) -> contextlib.AbstractContextManager[str]:
+        """Return a context with the bootstrap servers for the checking commands."""
+        return contextlib.nullcontext(self.bootstrap_servers)
 
     def __enter__(self) -> Self:
         self.server.start()
@@ -328,10 +339,15 @@ class LiveCluster:
 
     def end_setup(self) -> None:
         """Note that the requests so far were not those of the application."""
-        self._commands.run_before(self.course, self.bootstrap_servers)
+        self._check_before()
         with self.server.locked() as execution:
             self._earlier_requests = execution.gateway.application_requests()
             self.course.first_event = len(execution.recorder.events)
+
+    def _check_before(self) -> None:
+        if self._commands.input_ids or self._commands.output_ids:
+            with self._serving_commands() as servers:
+                self._commands.run_before(self.course, servers)
 
     def start(self, command: str | Sequence[str | Path], *, restarts: int = 0) -> None:
         """Run the application in the background, once for each instance, so that faults kill and pause it.
@@ -343,14 +359,14 @@ class LiveCluster:
         if not command:
             raise InputError("start: the command is empty")
         if not self._supervisors:
-            self._commands.run_before(self.course, self.bootstrap_servers)
+            self._check_before()
         words = ShellCommand("start", command) if isinstance(command, str) else list(map(str, command))
         self.supervise(Command(words, restarts=restarts))
 
     def supervise(self, command: Command) -> Supervisor:
         """Like `start`, and return the supervisor of the processes."""
         self._require_running("it starts no command")
-        supervisor = Supervisor(self.server, command, len(self.server.execution.hosts), self.variables)
+        supervisor = self.new_supervisor(command, len(self.server.execution.hosts))
         self._supervisors.append(supervisor)
         supervisor.start()
         return supervisor
@@ -364,15 +380,15 @@ class LiveCluster:
         __tracebackhide__ = True
         self._require_running("there is nothing to wait for")
         timeout_us, watch = arguments.read_time_us("timeout", timeout), ProgressWatch(self.server, self.course)
-        deadline = time.monotonic() + timeout_us / 1_000_000
+        deadline = self.server.monotonic_s() + timeout_us / 1_000_000
         while not (status := watch.status(group)).is_caught_up:
             if status.is_stalled or self.server.error is not None or any(one.failures for one in self._supervisors):
                 break
-            if time.monotonic() > deadline:
+            if self.server.monotonic_s() > deadline:
                 late = f"the application had not caught up after {duration(timeout_us)}: {status.words}"
                 self.course.gaps.append(Gap(GapKind.UNFINISHED, late))
                 break
-            time.sleep(WATCH_S)
+            self.server.sleep(WATCH_S)
         else:
             return
         self.course.must_catch_up = True
@@ -401,7 +417,8 @@ class LiveCluster:
             is_complete = all(gap.kind == GapKind.FAULT_MISSED for gap in self.course.gaps)
             if self._commands and is_complete and self.server.error is None and self._recover_while_serving():
                 watch.begin("running the checking commands")
-                self._commands.run_after(self.course, self.bootstrap_servers)
+                with self._serving_commands() as servers:
+                    self._commands.run_after(self.course, servers)
             else:
                 self.course.input_ids = None
         finally:
@@ -463,7 +480,7 @@ class LiveCluster:
             course.output = [*course.output, *supervisor.output][-LINES:]
             course.restarts += supervisor.restarts
         if supervisors or self._commands:
-            time.sleep(_DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
+            self.server.sleep(_DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
             self._note_requests(course, execution)
 

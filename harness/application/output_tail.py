@@ -25,16 +25,29 @@ _SECRET = re.compile(
 PASSWORDS: list[str] = []
 #: To hide a shorter one in all that is passed on would garble the output, and give the password away.
 _SHORTEST_HIDDEN = 4
+_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 
 #: Makes a context in which the terminal may be written to.
 Guard = Callable[[], AbstractContextManager[None]]
 
 
 def last_lines(text: str) -> list[str]:
-    """Return the last lines that are not blank, of bounded length and without what looks like a secret."""
+    """Return the last lines that are not blank, of bounded length, and without colours or what looks like a secret."""
     text = _without_passwords(text.encode(errors="replace")).decode(errors="replace")
-    lines = [line.rstrip() for line in text.splitlines() if line.strip()][-LINES:]
-    return [_SECRET.sub(r"\1\2***", line[: 10 * LINE_LENGTH])[:LINE_LENGTH] for line in lines]
+    lines = [line.rstrip() for line in _COLOUR.sub("", text).splitlines() if line.strip()][-LINES:]
+    return [without_secrets(line[: 10 * LINE_LENGTH])[:LINE_LENGTH] for line in lines]
+
+
+def without_secrets(text: str) -> str:
+    """Return the text with stars for what looks like a password or a token."""
+    return _SECRET.sub(r"\1\2***", text)
+
+
+def show(data: bytes, destination: int, guard: Guard) -> None:
+    """Write to a file descriptor. The application must not fail because nobody reads our output."""
+    with guard(), contextlib.suppress(OSError):
+        while data:
+            data = data[os.write(destination, data) :]
 
 
 class LinePipe:
@@ -111,8 +124,5 @@ class OutputTail:
 
     def _take(self, kept: bytes, shown: bytes, destination: int | None) -> None:
         self.lines.extend(last_lines(kept.decode(errors="replace")))
-        if (shown := _without_passwords(shown)) and destination is not None:
-            # The application must not fail because nobody reads our output.
-            with self._guard(), contextlib.suppress(OSError):
-                while shown:
-                    shown = shown[os.write(destination, shown) :]
+        if shown and destination is not None:
+            show(_without_passwords(shown), destination, self._guard)

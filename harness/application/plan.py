@@ -10,8 +10,9 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.application.course import Outputs
 from fencepost.harness.application.instances import Command
+from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.verdict import ApplicationResult
-from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.targets import is_topic
 from fencepost.nemesis.generators.selection import ALL
@@ -61,6 +62,23 @@ class Run(NamedTuple):
 Perform = Callable[["Plan", Run, ProgressListener], ApplicationResult]
 
 
+@dataclass
+class Time:
+    """What depends on the time in which the application runs. This is real time; `harness.virtual` has the other."""
+
+    def new_cluster(self, arguments: dict[str, Any], run: Run, watch: ProgressListener) -> LiveCluster:
+        """Return the cluster of a run, with these arguments of `LiveCluster`. Raises InputError."""
+        return LiveCluster(**arguments)
+
+    def repeat(self, plan: "Plan", run: Run, run_directory: str | None) -> tuple[ApplicationResult, str | None]:
+        """Perform a stored run again. If runs are exact and the two differ, also return where they first do."""
+        return plan.run(run, NO_PROGRESS), None
+
+    def shared_file(self) -> str | None:
+        """Return a file that the runs so far are known to have used outside their own directories."""
+        return None
+
+
 @dataclass(frozen=True)
 class Plan:
     """How an application is run.
@@ -91,11 +109,17 @@ class Plan:
     longest_timeout_us: int = 60_000_000
     reduced_rules: int | None = None
     episode_factor: int = 1
+    time: Time = field(default_factory=Time)
 
     @property
     def needs_baseline(self) -> bool:
         """Whether the outputs are compared with those of runs without faults."""
         return bool(self.cluster.get("expect", "each") != "each")
+
+    def new_cluster(self, run: Run, watch: ProgressListener) -> LiveCluster:
+        """Return the cluster of a run, not yet started. Raises InputError."""
+        own = {"seed": run.seed, "instances": run.instances, "baseline": run.baseline, "directory": run.directory}
+        return self.time.new_cluster(self.cluster | own, run, watch)
 
     def run(self, run: Run, watch: ProgressListener) -> ApplicationResult:
         """Perform a run in a directory of its own, which is deleted afterwards. Raises InputError."""

@@ -1,11 +1,10 @@
 """One run of an application in real time: its setup, its processes and its input, on a cluster of its own."""
 
-import time
 from collections.abc import Callable
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.feed import Feeder
-from fencepost.harness.application.instances import Command, Supervisor
+from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import WATCH_S, LiveCluster
 from fencepost.harness.application.plan import FEED_US, Plan, Run
 from fencepost.harness.application.verdict import ApplicationResult
@@ -14,15 +13,9 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.histories.durations import duration
 
 
-def new_cluster(plan: Plan, run: Run) -> LiveCluster:
-    """Return the cluster of a run, not yet started. Raises InputError."""
-    own = {"seed": run.seed, "instances": run.instances, "baseline": run.baseline, "directory": run.directory}
-    return LiveCluster(**plan.cluster | own)
-
-
 def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     """Run the application once, and check it. Raises InputError."""
-    with new_cluster(plan, run) as cluster:
+    with plan.new_cluster(run, watch) as cluster:
         watch.begin("starting")
         try:
             if set_up(plan, run, cluster, watch):
@@ -40,21 +33,24 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
 def set_up(plan: Plan, run: Run, cluster: LiveCluster, watch: ProgressListener) -> bool:
     """Run the setup, if there is one. Return whether it has succeeded."""
     if plan.setup is not None:
-        watch.begin("running --setup")
-        supervisor = Supervisor(cluster.server, _shown(plan.setup, run, watch), 1, cluster.variables)
-        try:
-            supervisor.start()
-            if not supervisor.wait(plan.timeout_us / 1_000_000):
-                supervisor.failures.append(
-                    f"the command had not ended after {duration(plan.timeout_us)}; raise --timeout"
-                )
-        finally:
-            supervisor.close()
-        if supervisor.failures:
-            cluster.note_failures(f"--setup: {failure}" for failure in supervisor.failures)
-            cluster.course.output = supervisor.output
+        run_setup(plan.setup, plan.timeout_us, run, cluster, watch)
     cluster.end_setup()
     return not cluster.course.failures
+
+
+def run_setup(setup: Command, timeout_us: int, run: Run, cluster: LiveCluster, watch: ProgressListener) -> None:
+    """Run a command once, and note in the cluster's course if it fails."""
+    watch.begin("running --setup")
+    supervisor = cluster.new_supervisor(_shown(setup, run, watch), 1)
+    try:
+        supervisor.start()
+        if not supervisor.wait(timeout_us / 1_000_000):
+            supervisor.failures.append(f"the command had not ended after {duration(timeout_us)}; raise --timeout")
+    finally:
+        supervisor.close()
+    if supervisor.failures:
+        cluster.note_failures(f"--setup: {failure}" for failure in supervisor.failures)
+        cluster.course.output = supervisor.output
 
 
 def _shown(command: Command, run: Run, watch: ProgressListener) -> Command:
@@ -70,8 +66,8 @@ def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: Progress
 
     def wait(is_done: Callable[[Status], bool], limit_us: int) -> bool:
         """Return whether the run is over within the time."""
-        deadline = time.monotonic() + limit_us / 1_000_000
-        while (left_s := deadline - time.monotonic()) > 0:
+        deadline = cluster.server.monotonic_s() + limit_us / 1_000_000
+        while (left_s := deadline - cluster.server.monotonic_s()) > 0:
             if supervisor.wait(min(WATCH_S, left_s)) or cluster.server.error is not None:
                 return True
             status = progress.status()

@@ -8,18 +8,18 @@ import math
 import shutil
 import time
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.suite.conclusion import injected_faults
-from fencepost.harness.application.campaign import GENERATED, ApplicationSubject
+from fencepost.harness.application.campaign import ApplicationSubject
 from fencepost.harness.application.generated_faults import without
 from fencepost.harness.application.plan import Plan, Run
+from fencepost.harness.application.reduced import Reduced
 from fencepost.harness.report.writing import SHRUNK
-from fencepost.harness.runtime.pool import MakePool, Pool, ending_cleanly
-from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.runtime.pool import ending_cleanly
+from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.histories.errors import FencepostError, InputError
@@ -34,62 +34,47 @@ _RISK, _MOST_TRIES = 0.25, 4
 
 @dataclass(frozen=True, slots=True)
 class Attempt:
-    """A run in search of a violation of `rule`. If it has one, it is stored under `name`, unless that is None."""
+    """A run in search of a violation of `rule`. If it has one, it is stored under `name`, unless that is None.
+
+    repeats: the directory of the run that it repeats, if it does.
+    """
 
     plan: Plan
     run: Run
     rule: str
     name: str | None = None
+    repeats: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Tried:
-    """violation: of the rule, or None. injected: the indexes of the faults that happened."""
+    """violation: of the rule, or None. injected: the indexes of the faults that happened.
+
+    difference: where an exact run first differs from the one that it repeats, or None.
+    """
 
     violation: dict[str, Any] | None
     injected: list[int]
     digest: str
     run_directory: str | None
+    difference: str | None = None
 
 
 def attempt(one: Attempt) -> Tried | None:
     """Perform the run. Return None if its faults are not a valid schedule."""
     with ending_cleanly():
         try:
-            result = one.plan.run(one.run, NO_PROGRESS)
+            result, difference = one.plan.time.repeat(one.plan, one.run, one.repeats)
         except InputError:
             return None
         violation = next((each for each in result.shown_violations() if each["rule"] == one.rule), None)
         if violation is not None and one.name is not None:
             one.plan.store(result, one.name)
-    return Tried(violation, sorted(injected_faults(result.events)), result.data["digest"], result.data["run_directory"])
+    injected = sorted(injected_faults(result.events))
+    return Tried(violation, injected, result.data["digest"], result.data["run_directory"], difference)
 
 
-@dataclass(slots=True)
-class Reduced:
-    """What became of a failure. returned: in how many of its `repeats`. before: its number of faults.
-
-    faults, run_directory: of the smallest run that broke the rule. runs: all that were needed.
-    finished: no single fault can be removed, as far as the tries show.
-    """
-
-    rule: str
-    seed: int
-    before: int
-    faults: list[Any]
-    run_directory: str | None
-    repeats: int = 0
-    returned: int = 0
-    runs: int = 0
-    elapsed_s: float = 0.0
-    finished: bool = False
-    interrupted: bool = False
-    digests: list[str] = field(default_factory=list)
-
-
-def reduce_failures(
-    campaign: Campaign, budget_s: float, shrinks: bool, watch: ProgressListener, make_pool: MakePool = Pool
-) -> dict[str, Reduced]:
+def reduce_failures(campaign: Campaign, budget_s: float, shrinks: bool, watch: ProgressListener) -> dict[str, Reduced]:
     """Repeat the first failure of each rule, and shrink it. No run starts later than `budget_s` after the first.
 
     Ctrl-C ends all of it, with the results so far.
@@ -97,49 +82,59 @@ def reduce_failures(
     subject, reduced = campaign.config.subject, dict[str, Reduced]()
     assert isinstance(subject, ApplicationSubject)
     for rule, (first, *_) in list(campaign.failures_by_rule().items())[: subject.plan.reduced_rules]:
-        watch.begin(f"repeating {rule}", "runs", limit_s=budget_s)
-        with Workers(attempt, campaign.config.jobs, make_pool) as workers:
-            search = _Search(subject, first, rule, workers, budget_s, watch)
-            reduced[rule] = search.result
-            try:
-                search.run(shrinks)
-            except KeyboardInterrupt:
-                search.result.interrupted = True
-                break
-            except FencepostError as error:
-                campaign.unwritten.append(f"{rule} at seed {first.seed} was not shrunk: {error}")
+        failure = Attempt(subject.plan, subject.repetition_of(first), rule, repeats=first.run_directory)
+        try:
+            reduced[rule] = reduce_failure(failure, budget_s, shrinks, watch, campaign.config.jobs)
+        except FencepostError as error:
+            campaign.unwritten.append(f"{rule} at seed {first.seed} was not shrunk: {error}")
+        if rule in reduced and reduced[rule].interrupted:
+            break
     return reduced
+
+
+def reduce_failure(failure: Attempt, budget_s: float, shrinks: bool, watch: ProgressListener, jobs: int = 1) -> Reduced:
+    """Repeat one failure, and shrink it. Ctrl-C ends it, with the result so far. Raises FencepostError."""
+    watch.begin(f"repeating {failure.rule}", "runs", limit_s=budget_s)
+    with Workers(attempt, jobs) as workers:
+        search = _Search(failure, workers, budget_s, watch)
+        try:
+            search.run(shrinks)
+        except KeyboardInterrupt:
+            search.result.interrupted = True
+    return search.result
 
 
 class _Search:
     def __init__(
         self,
-        subject: ApplicationSubject,
-        failure: SeedOutcome,
-        rule: str,
+        failure: Attempt,
         workers: Workers[Attempt, Tried | None],
         budget_s: float,
         watch: ProgressListener,
     ) -> None:
-        self._plan, self._run, self._workers, self._watch = subject.plan, subject.repetition_of(failure), workers, watch
+        self._plan, self._run, self._workers, self._watch = failure.plan, failure.run, workers, watch
+        self._failure = failure
         self._began_s, self._budget_s = time.monotonic(), budget_s
         self._is_cut_short = False
         self._faults: list[Fault] = []
-        self._original = failure.run_directory
+        self._original = failure.repeats
         self._failed_to_fail: set[tuple[int, ...]] = set()
         faults = list(self._run.faults)
-        self.result = Reduced(rule, failure.seed, len(faults), faults, failure.run_directory)
+        self.result = Reduced(failure.rule, self._run.seed, len(faults), faults, failure.repeats)
+        self.result.is_exact = self._plan.is_exact
 
     def run(self, shrinks: bool) -> None:
         result, injected = self.result, set[int]()
-        repetitions = [Attempt(self._plan, self._run, result.rule)] * (1 if self._plan.is_exact else REPEATS)
+        repetitions = [self._failure] * (1 if self._plan.is_exact else REPEATS)
         for tried in self._tried(repetitions):
             result.repeats += 1
+            result.difference = None if tried is None else tried.difference
             result.digests += [tried.digest] if tried is not None else []
             if tried is not None and tried.violation is not None:
                 result.returned += 1
                 injected.update(tried.injected)
-        if shrinks and result.returned and self._run.name == GENERATED:
+        # A scenario has only the faults that it needs.
+        if shrinks and result.returned and result.faults and all(isinstance(one, dict) for one in result.faults):
             self._watch.begin(f"shrinking {result.rule}", "runs", limit_s=self._budget_s - result.elapsed_s)
             self._faults = [fault_from_data(fault, "shrinking") for fault in self._run.faults]
             result.faults = [fault.to_data() for fault in without(self._faults, sorted(injected))]
@@ -169,7 +164,7 @@ class _Search:
                         if found is not None:
                             return
                         begun.append((position, kept, faults))
-                        yield Attempt(self._plan, run, self.result.rule, f"{GENERATED}{SHRUNK}")
+                        yield Attempt(self._plan, run, self.result.rule, self._run.name.removesuffix(SHRUNK) + SHRUNK)
 
         # The runs that have begun are completed, so that only the smallest failure stays in the store.
         for number, tried in enumerate(self._tried(attempts())):

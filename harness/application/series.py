@@ -10,6 +10,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.course import Outputs
 from fencepost.harness.application.plan import Plan, Run
 from fencepost.harness.application.profile import Profile, profile_of
+from fencepost.harness.application.reduced import Reduced
 from fencepost.harness.application.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Layout, Occurrence, Schedule
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -31,6 +32,7 @@ class Outcome:
     """What became of a schedule. result: None if it was not run. not_applicable: why it cannot apply, if so.
 
     is_reference: it is a run without faults that was to come before the others.
+    run: what was run. reduced: what has come of repeating and shrinking it.
     """
 
     name: str
@@ -38,6 +40,8 @@ class Outcome:
     seconds: float = 0.0
     not_applicable: str | None = None
     is_reference: bool = False
+    run: Run | None = None
+    reduced: Reduced | None = None
 
     @property
     def verdict(self) -> str:
@@ -110,7 +114,8 @@ class Series:
         for number, name in enumerate(names, 1):
             title = f"run {number} of 2 without faults" if self.plan.needs_baseline else "a first run without faults"
             with self._timed(name, title) as (outcome, watch):
-                result = outcome.result = self.plan.run(Run(name, self.seed, is_quiet=self.is_quiet), watch)
+                outcome.run = Run(name, self.seed, is_quiet=self.is_quiet)
+                result = outcome.result = self.plan.run(outcome.run, watch)
                 if twin is not None and result.verdict == "valid" and (why := result.disagreement(twin)):
                     result = outcome.result = result.with_gap(Gap(GapKind.NOT_CHECKED, why))
                 if result.verdict != "valid" or name == BASELINE:
@@ -142,7 +147,7 @@ class Series:
                 continue
             with self._timed(schedule.name, title if schedules[1:] or self.reference.profile else None) as (one, watch):
                 run = self.reference.run_of(self.plan, schedule, self.seed, turn=self.seed)
-                _, one.result = run_aimed(self.plan, run, watch)
+                one.run, one.result = run_aimed(self.plan, run, watch)
                 watch.begin("storing the run")
                 self.plan.store(one.result, schedule.name)
             outcomes.append(one)

@@ -6,18 +6,17 @@ and the recording. It needs only the oldest versions of three requests.
 
 import struct
 import threading
-import time
 import zlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple, TypeVar
 
+from fencepost.harness.application.cluster_server import ClusterServer
 from fencepost.harness.wire.broker.api import OWN_CLIENT_ID
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
 from fencepost.harness.wire.codec.schemas import error_codes
 from fencepost.harness.wire.execution import WireExecution
-from fencepost.harness.wire.server import WireServer
 from fencepost.histories.errors import InputError
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.nemesis.core.targets import is_topic
@@ -29,6 +28,8 @@ Headers = Mapping[str, Data] | Iterable[tuple[str, Data]]
 
 #: The key and the version of each request.
 _PRODUCE, _METADATA, _INIT_PRODUCER_ID = (0, 3), (3, 1), (22, 0)
+#: As a record's timestamp: the time at which it is written.
+NOW_MS = -1
 _NULL_STRING = struct.pack(">h", -1)
 _BATCH_RECORDS, _BATCH_BYTES = 1_000, 500_000
 _ATTEMPT_S, _BACKOFF_S, _PATIENCE_S = 5, 0.05, 60
@@ -54,16 +55,16 @@ class Record(NamedTuple):
 
 
 def new_record(key: Data, value: Data, headers: Headers = ()) -> ClientRecord:
-    """Return a record for `Writer.write`. Raises InputError."""
+    """Return a record for `Writer.write`, which gives it the time. Raises InputError."""
     pairs = headers.items() if isinstance(headers, Mapping) else headers
     encoded_headers = tuple((name.encode(), _bytes(data)) for name, data in pairs)
-    return ClientRecord(0, time.time_ns() // 1_000_000, _bytes(key), _bytes(value), encoded_headers)
+    return ClientRecord(0, NOW_MS, _bytes(key), _bytes(value), encoded_headers)
 
 
 class Writer:
     """Writes with acks=all, and retries during faults: for a minute, or until `is_over` is set if that is given."""
 
-    def __init__(self, server: WireServer, is_over: threading.Event | None = None) -> None:
+    def __init__(self, server: ClusterServer, is_over: threading.Event | None = None) -> None:
         self._server, self._is_over = server, is_over
         self._producer: tuple[int, int] | None = None
         self._sequences = Counter[tuple[str, int]]()
@@ -73,18 +74,20 @@ class Writer:
         """Return when all are acknowledged. A key chooses the partition as in librdkafka. Raises InputError."""
         if not isinstance(topic, str) or not is_topic(topic):
             raise InputError(f"topic {topic!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
-        partitions = _patiently(topic, partial(self._count_partitions, topic), self._is_over)
+        partitions = _patiently(self._server, topic, partial(self._count_partitions, topic), self._is_over)
         if partition is not None and partition not in range(partitions):
             raise InputError(f"topic {topic}: it has no partition {partition!r:.20}; the last is {partitions - 1}")
         shares: dict[int, list[ClientRecord]] = {}
+        now_ms = self._server.time_ms()
         for record in records:
             self._keyless += record.key is None
             chosen = (self._keyless if record.key is None else zlib.crc32(record.key)) % partitions
-            shares.setdefault(chosen if partition is None else partition, []).append(record)
+            stamped = record._replace(timestamp_ms=now_ms) if record.timestamp_ms == NOW_MS else record
+            shares.setdefault(chosen if partition is None else partition, []).append(stamped)
         try:
             for index, share in shares.items():
                 for batch in _batches(share):
-                    _patiently(topic, partial(self._produce, topic, index, batch), self._is_over)
+                    _patiently(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
                     self._sequences[topic, index] += len(batch)
         except InputError:
             self._producer = None  # the last batch may have used its sequence numbers
@@ -133,23 +136,23 @@ class Writer:
         with self._server.locked() as execution:
             instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
         request = struct.pack(">hhi", *api, 0) + _string(OWN_CLIENT_ID) + body
-        with (
-            self._server.connect(instance, broker_id) as connection,
-            connection.makefile("rb") as responses,
-        ):
-            connection.settimeout(_ATTEMPT_S)
-            connection.sendall(struct.pack(">i", len(request)) + request)
-            length = int.from_bytes(responses.read(4))
-            response = responses.read(length)
-        if not length or len(response) < length:
-            raise ConnectionError("the connection was closed")
-        return response[4:]
+        return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
 
 
-def read_topic(server: WireServer, topic: str) -> list[Record]:
+def read_topic(server: ClusterServer, topic: str) -> list[Record]:
     """Return the committed records, partition after partition. Raises InputError if one stays without a leader."""
+    return [
+        Record(
+            one.key, one.value, [(name.decode(errors="replace"), value) for name, value in one.headers], index, offset
+        )
+        for index, offset, one in read_client_records(server, topic)
+    ]
 
-    def read() -> list[Record]:
+
+def read_client_records(server: ClusterServer, topic: str) -> list[tuple[int, int, ClientRecord]]:
+    """Like `read_topic`, and return the partition and the offset of each record as its client has sent it."""
+
+    def read() -> list[tuple[int, int, ClientRecord]]:
         with server.locked() as execution:
             if not execution.cluster.running_brokers():
                 raise LookupError("no broker is running")
@@ -157,13 +160,13 @@ def read_topic(server: WireServer, topic: str) -> list[Record]:
                 list(execution.committed_batches(f"{topic}-{index}")) for index in range(_partitions(execution, topic))
             ]
         return [
-            record
+            (index, offset, record)
             for index, log in enumerate(logs)
             for batch in without_undecided_and_aborted(log)
-            for record in _records_of(execution, index, batch)
+            for offset, record in _records_of(execution, batch)
         ]
 
-    return _patiently(topic, read)
+    return _patiently(server, topic, read)
 
 
 def without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
@@ -177,12 +180,11 @@ def without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
     return kept[::-1]
 
 
-def _records_of(execution: WireExecution, partition: int, batch: RecordBatch) -> Iterator[Record]:
+def _records_of(execution: WireExecution, batch: RecordBatch) -> Iterator[tuple[int, ClientRecord]]:
     left = {record.offset for record in batch.records}
     for offset, one in enumerate(execution.records_of(batch.payload.name) if batch.payload else (), batch.base_offset):
         if not batch.is_thinned or offset in left:
-            headers = [(name.decode(errors="replace"), value) for name, value in one.headers]
-            yield Record(one.key, one.value, headers, partition, offset)
+            yield offset, one
 
 
 def _partitions(execution: WireExecution, topic: str) -> int:
@@ -204,17 +206,19 @@ def _batches(records: list[ClientRecord]) -> Iterator[list[ClientRecord]]:
     yield batch
 
 
-def _patiently(topic: str, attempt: Callable[[], T], is_over: threading.Event | None = None) -> T:
-    deadline = time.monotonic() + _PATIENCE_S
+def _patiently(
+    server: ClusterServer, topic: str, attempt: Callable[[], T], is_over: threading.Event | None = None
+) -> T:
+    deadline = server.monotonic_s() + _PATIENCE_S
     while True:
         try:
             return attempt()
         except (LookupError, OSError) as error:
-            if time.monotonic() > deadline if is_over is None else is_over.is_set():
+            if server.monotonic_s() > deadline if is_over is None else is_over.is_set():
                 raise InputError(
                     f"topic {topic}: not available for {_PATIENCE_S} s: {error}; end the faults first"
                 ) from None
-        time.sleep(_BACKOFF_S)
+        server.sleep(_BACKOFF_S)
 
 
 def _check(topic: str, code: int) -> None:

@@ -22,7 +22,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.terminal import output
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.wire.execution import WireExecution
-from fencepost.harness.wire.recording import write_recording
+from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import INVOKE, OK, Event
@@ -62,6 +62,11 @@ class ApplicationResult:
     def run(self) -> RunResult:
         """The checked run, with its header and its spec."""
         return self._run
+
+    @property
+    def recording(self) -> Recording:
+        """All that the clients sent."""
+        return self._execution.recording
 
     @property
     def is_interrupted(self) -> bool:
@@ -104,8 +109,9 @@ class ApplicationResult:
         try:
             with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data()) as writer:
                 writer.history(run.header, run.events)
-                if with_records:
-                    writer.add(RECORDING, partial(write_recording, self._execution.recording))
+                files = self._course.files | {RECORDING: partial(write_recording, self.recording)}
+                for file, write in files.items() if with_records else ():
+                    writer.add(file, write)
                 directory = writer.finish(kept, "fencepost replay" if with_records else "fencepost check")
             replay = output.replay_line(str(directory))
             stored = {
@@ -140,6 +146,8 @@ class ApplicationResult:
             for gap in data["evidence"]["gaps"]
             if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))
         ]
+        # All other gaps follow from that.
+        gaps = [about["unsupported"]] if about["unsupported"] else gaps
         checkers = [one for one in data["checkers"] if one["checker"] not in _OWN_CHECKERS]
         shown = {"violations": violations, "evidence": {**data["evidence"], "gaps": gaps}, "checkers": checkers}
         output.print_verdict(page, data | shown, verbose)
@@ -222,6 +230,8 @@ def check_application(
         "requests": execution.gateway.requests.total(),
         "requests_used": sorted(course.used_apis),
         "faults_from_us": course.faults_from_us,
+        "virtual_time": course.is_virtual,
+        "unsupported": course.unsupported,
         "max_lag_us": lag.max_us,
         "stalled_us": lag.skipped_us,
     }

@@ -1,17 +1,16 @@
 """Watches the progress of an application while it runs, with the code that later gives the verdict."""
 
-import time
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.progress import Progress, end_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
+from fencepost.harness.application.cluster_server import ClusterServer
 from fencepost.harness.application.course import Course, running_facts
 from fencepost.harness.wire.contents import current_logs
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
-from fencepost.harness.wire.server import WireServer
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.plurals import count
@@ -26,6 +25,8 @@ _PATIENCE_US = 8_000_000
 _ENDLESS_US = 3_600_000_000
 #: The watch takes at most this share of the time.
 _SHARE = 0.1
+#: In virtual time it looks after this long, and later for each event of the history.
+_VIRTUAL_S, _EVENT_S = 0.9, 0.0001
 
 
 class Status(NamedTuple):
@@ -44,7 +45,7 @@ class Status(NamedTuple):
 class ProgressWatch:
     """Create it after the setup has ended."""
 
-    def __init__(self, server: WireServer, course: Course) -> None:
+    def __init__(self, server: ClusterServer, course: Course) -> None:
         self._server, self._course = server, course
         self._healed_us: list[int] = []
         with server.locked() as execution:
@@ -58,13 +59,15 @@ class ProgressWatch:
 
     def status(self, group: str | None = None) -> Status:
         """Return the status of the application, or of one group. With many records, it may be a few seconds old."""
-        if (began_s := time.monotonic()) >= self._next_s:
+        if (began_s := self._server.monotonic_s()) >= self._next_s:
             with self._server.locked() as execution:
                 now_us, has_all_logs = execution.cluster.now_us, self._read(execution)
                 next_fault_us = self._next_fault_us(execution)
             progress = Progress(self._reader, now_us, has_ended=False)
             self._status = self._assess(progress, group, has_all_logs, next_fault_us)
-            self._next_s = began_s + (time.monotonic() - began_s) / _SHARE
+            # In virtual time, when it looks must not depend on the machine.
+            real_s = (self._server.monotonic_s() - began_s) / _SHARE
+            self._next_s = began_s + (real_s if self._server.is_real_time else _VIRTUAL_S + self._events * _EVENT_S)
         return self._status
 
     def _read(self, execution: WireExecution) -> bool:

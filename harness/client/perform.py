@@ -11,7 +11,6 @@ from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.harness.application.feed import Feeder
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Feed, Plan, Run
-from fencepost.harness.application.real_time import new_cluster
 from fencepost.harness.application.series import NO_FAULTS
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
@@ -59,7 +58,7 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     """Run the driver once in all its roles, and check it. Raises InputError."""
     assert isinstance(plan, ClientPlan)
     jobs = jobs_of(run.seed, plan.library.unsupported, plan.properties)
-    with new_cluster(plan, run._replace(instances=len(jobs))) as cluster:
+    with plan.new_cluster(run._replace(instances=len(jobs)), watch) as cluster:
         plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
         jobs = [job | {"properties": plan.properties} for job in jobs]
         watch.begin("running")

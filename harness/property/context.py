@@ -3,7 +3,7 @@
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from fencepost.checkers.core.decision import Evidence
@@ -30,6 +30,7 @@ class PytestContext:
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
     notes: those that all runs of these examples have had; None before the first run.
     unread: for each run of the test that is not valid and that it has not looked at, a function that describes it.
+    virtual_cluster: the arguments of the running test's markers of that name.
     """
 
     seed: int | None = None
@@ -39,6 +40,7 @@ class PytestContext:
     width: int | None = None
     examples: "dict[Hashable, Evidence] | None" = None
     notes: list[str] | None = None
+    virtual_cluster: dict[str, Any] = field(default_factory=dict)
     unread: dict[int, Callable[[], str]] = field(default_factory=dict)
 
 

@@ -1,4 +1,4 @@
-"""The pytest plugin: the fixtures `cluster` and `live_cluster`, the markers that configure them, and two options.
+"""The pytest plugin: the fixtures `cluster`, `live_cluster` and `virtual_cluster`, their markers, and two options.
 
     @pytest.mark.fencepost(mode="kraft", brokers=3, seeds=5)
     def test_nothing_is_lost(cluster):
@@ -20,6 +20,7 @@ from fencepost.harness.property.context import Desirable, FencepostWarning, cont
 if TYPE_CHECKING:
     from fencepost.checkers.core.decision import Evidence
     from fencepost.harness.application.live_cluster import LiveCluster
+    from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
     from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 
 _MARKER = (
@@ -29,6 +30,10 @@ _MARKER = (
 _LIVE_MARKER = (
     "live_cluster(topics, schedule=None, seed=1, brokers=3, pipelines=(), key='key', allow=(), ...): configure the "
     "`live_cluster` fixture, with the arguments of fencepost.testing.LiveCluster."
+)
+_VIRTUAL_MARKER = (
+    "virtual_cluster(topics, seed=1, brokers=3, instances=1, pipelines=(), allow=(), timeout='10m', ...): configure "
+    "the `virtual_cluster` fixture, with the arguments of fencepost.testing.LiveCluster."
 )
 #: The parametrised fixture behind `cluster`. Its name is unlikely to collide with a user's fixture.
 _SPEC = "fencepost_spec"
@@ -50,6 +55,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the marker and store the options."""
     config.addinivalue_line("markers", _MARKER)
     config.addinivalue_line("markers", _LIVE_MARKER)
+    config.addinivalue_line("markers", _VIRTUAL_MARKER)
     context.seed, context.store = config.getoption("fencepost_seed"), Path(config.getoption("fencepost_store"))
     context.folder = Path.cwd()
 
@@ -58,6 +64,7 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Store the id of the running test, because one `cluster` can serve a whole class."""
     context.test = item.nodeid
+    context.virtual_cluster = _arguments(item, "virtual_cluster")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -177,9 +184,7 @@ def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
     from fencepost.harness.property.examples import warn_of
     from fencepost.histories.errors import FencepostError
 
-    options: dict[str, Any] = {"store": context.store}
-    for marker in reversed(list(request.node.iter_markers("live_cluster"))):
-        options |= {**({"topics": marker.args} if marker.args else {}), **marker.kwargs}
+    options = {"store": context.store, **_arguments(request.node, "live_cluster")}
     schedule = options.pop("schedule", None) or []
     try:
         live = LiveCluster(**options | ({} if context.seed is None else {"seed": context.seed}))
@@ -190,6 +195,25 @@ def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
         live.inject(*([schedule] if isinstance(schedule, str) else schedule))
         yield live
     warn_of(live.server.execution.gateway.refusals())
+
+
+@pytest.fixture(scope="session")
+def virtual_cluster() -> "CoroutineCluster":
+    """Runs your coroutine inside the simulation: `virtual_cluster.run(application, faults)`.
+
+    It keeps no state between runs, so all examples of a Hypothesis test can share it.
+    """
+    from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
+
+    return CoroutineCluster()
+
+
+def _arguments(item: pytest.Item, marker_name: str) -> dict[str, Any]:
+    """Return the arguments of a test's markers. Those of the closest count, and positional ones are topics."""
+    options: dict[str, Any] = {}
+    for marker in reversed(list(item.iter_markers(marker_name))):
+        options |= {**({"topics": marker.args} if marker.args else {}), **marker.kwargs}
+    return options
 
 
 def _seed(text: str) -> int:

@@ -13,6 +13,7 @@ from typing import Any
 from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
 from fencepost.harness.analysis.known_state import state_at
 from fencepost.harness.runs.fingerprint import written_by
+from fencepost.harness.runs.run import RunResult
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec, spec_from_data
@@ -131,6 +132,12 @@ def stored_results(run_directory: Path) -> dict[str, Any]:
     return results
 
 
+def is_virtual(run_directory: Path) -> bool:
+    """Return whether a stored run is that of an application in virtual time. Raises InputError."""
+    about = stored_results(run_directory).get("application") if (run_directory / RESULTS).is_file() else None
+    return isinstance(about, dict) and about.get("virtual_time") is True
+
+
 def _is_count(value: Any) -> bool:
     return isinstance(value, int) and not isinstance(value, bool) and value >= 0
 
@@ -144,8 +151,11 @@ def model_of(results: dict[str, Any]) -> str:
     return SAME if model == written_by()["model"] else CHANGED
 
 
-def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay:
-    """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run."""
+def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: RunResult | None = None) -> Replay:
+    """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run.
+
+    again: the run to compare it with instead.
+    """
     read_json(run_file(run_directory, SPEC))
     watch.begin(f"reading {run_directory}")
     history = read_history(run_file(run_directory, HISTORY))
@@ -154,8 +164,11 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay
     events: list[Event] = []
     spec = refused = difference = stored = replayed = None
     try:
-        execution = stored_execution(run_directory, results).with_progress(watch)
-        spec, events = execution.spec, _run(execution, results)
+        if again is None:
+            execution = stored_execution(run_directory, results).with_progress(watch)
+            spec, events = execution.spec, _run(execution, results)
+        else:
+            spec, events = again.spec, list(again.events)
     except Exception as error:
         if model == SAME:
             raise

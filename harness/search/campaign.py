@@ -154,6 +154,10 @@ class _Search:
         if outcome.result is not None:
             result, outcome.result = outcome.result, None
             _store(config, result, outcome)
+        elif config.subject is not None and config.is_remote and config.stores(outcome):
+            # Only runs that repeat exactly go to other machines, which cannot reach the store.
+            again = config.subject.run_seed(replace(config, is_remote=False), outcome.seed)
+            outcome.run_directory, outcome.unstored = again.run_directory, again.unstored
         self.early[outcome.seed] = outcome
         if config.until_failure and campaign.is_found(outcome):
             self._failure = outcome.seed

@@ -13,7 +13,7 @@ import selectors
 import socket
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Self
 
@@ -64,6 +64,7 @@ class _Client:
 class WireServer:
     """A simulated cluster that Kafka clients can connect to. As a context manager it serves in a thread of its own.
 
+    spec: or a run that has begun, and has no open connection.
     host: the address to listen on. advertised_host: the one that clients are given, if it differs.
     port: the first of consecutive ports, one for each instance and broker; 0 takes free ones.
     authority: set it before `start` to make clients use TLS.
@@ -71,8 +72,12 @@ class WireServer:
     Raises InputError if the cluster cannot start or listen.
     """
 
-    def __init__(self, spec: WireSpec, host: str = LOOPBACK, port: int = 0, advertised_host: str | None = None) -> None:
-        self.execution = WireExecution(spec)
+    is_real_time = True
+
+    def __init__(
+        self, spec: WireSpec | WireExecution, host: str = LOOPBACK, port: int = 0, advertised_host: str | None = None
+    ) -> None:
+        self.execution = WireExecution(spec) if isinstance(spec, WireSpec) else spec
         self.lag = Lag()
         self.error: Exception | None = None
         self.authority: Authority | None = None
@@ -174,13 +179,45 @@ class WireServer:
             execution.run_until(execution.cluster.now_us + time_us)
             self._set_clock()
 
+    def ask(self, instance: int, broker_id: int, request: bytes, timeout_s: float) -> bytes:
+        """Send a frame on a new connection, and return the frame that answers it. Raises OSError."""
+        with (
+            self.connect(instance, broker_id) as connection,
+            connection.makefile("rb") as responses,
+        ):
+            connection.settimeout(timeout_s)
+            connection.sendall(request)
+            length = int.from_bytes(head := responses.read(4))
+            response = responses.read(length)
+        if not length or len(response) < length:
+            raise ConnectionError("the connection was closed")
+        return head + response
+
+    def monotonic_s(self) -> float:
+        """Return the time by which clients wait."""
+        return time.monotonic()
+
+    def time_ms(self) -> int:
+        """Return the clients' wall clock."""
+        return time.time_ns() // 1_000_000
+
+    def sleep(self, seconds: float) -> None:
+        """Let this much time pass."""
+        time.sleep(seconds)
+
+    def in_background(self, work: Callable[[], None]) -> threading.Thread:
+        """Begin work that waits only in `sleep` and `ask`."""
+        thread = threading.Thread(target=work, name="fencepost background", daemon=True)
+        thread.start()
+        return thread
+
     # --- time ---------------------------------------------------------------------------------------------------------
 
     def _set_clock(self) -> None:
         """Make the current virtual time the current real time."""
         self._clock_set_us = self.execution.cluster.now_us
         self._zero_us = time.monotonic_ns() // 1000 - self._clock_set_us
-        self.execution.take(Kind.CLOCK, data=time.time_ns() // 1_000_000)
+        self.execution.take(Kind.CLOCK, data=self.time_ms())
 
     def _now_us(self) -> int:
         return time.monotonic_ns() // 1000 - self._zero_us
@@ -195,7 +232,7 @@ class WireServer:
             skipped_us = late_us - MAX_CATCH_UP_US // 2
             self.lag.skipped_us += skipped_us
             self._zero_us += skipped_us
-            real_ms = time.time_ns() // 1_000_000
+            real_ms = self.time_ms()
             cluster.run_until(max(cluster.now_us, now_us - skipped_us))
             self.execution.take(Kind.CLOCK, data=real_ms)
         elif now_us > cluster.now_us:

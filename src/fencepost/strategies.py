@@ -8,6 +8,7 @@
         cluster.run(*scenario).assert_valid()
 """
 
+from fencepost.harness.property.strategies.applications import application_faults
 from fencepost.harness.property.strategies.faults import faults, schedules, stories, targets, triggers
 from fencepost.harness.property.strategies.operations import TRANSACTIONAL, operations, transactions, workloads
 from fencepost.harness.property.strategies.scenarios import Scenario, scenarios
@@ -15,6 +16,6 @@ from fencepost.harness.property.strategies.specs import configurations, shapes, 
 from fencepost.nemesis.core.faults import Fault, Trigger
 
 __all__ = [
-    "TRANSACTIONAL", "Fault", "Scenario", "Trigger", "configurations", "faults", "operations", "scenarios", "schedules",
-    "shapes", "specs", "stories", "targets", "transactions", "triggers", "workloads",
+    "TRANSACTIONAL", "Fault", "Scenario", "Trigger", "application_faults", "configurations", "faults", "operations",
+    "scenarios", "schedules", "shapes", "specs", "stories", "targets", "transactions", "triggers", "workloads",
 ]

@@ -88,7 +88,8 @@ class Application(Guarantees):
                 f"the command of --verify exited with code {facts.verified}, but {facts.doubt}", GapKind.ENVIRONMENT
             )
         elif facts.verified:
-            self.report(rules.VERIFIED, f"The command of --verify exited with code {facts.verified}", self._end)
+            how = f"The command of --verify exited with code {facts.verified}"
+            self.report(rules.VERIFIED, "An assertion of the test failed" if facts.is_assertion else how, self._end)
         has_read = any(one.advances for one in progress.standings) and facts.ended_us is not None
         has_checked = coverage.own_records(losses) or has_read or pipelines or facts.verified is not None
         if not (has_checked or self.gaps or self.violations):
@@ -103,7 +104,8 @@ class Application(Guarantees):
             if text.partition(":")[2] not in ("", *topics)
         ]
         result = super().finish()
-        result.covered = [*coverage.covered(losses, progress), *pipelines, *["--verify"] * (facts.verified is not None)]
+        verified = [] if facts.verified is None else ["the test's assertions" if facts.is_assertion else "--verify"]
+        result.covered = [*coverage.covered(losses, progress), *pipelines, *verified]
         result.not_covered = coverage.not_covered(self.reader, losses, progress)
         return result
 

@@ -21,6 +21,7 @@ class Facts:
     was_stopped: it did not end by itself. must_catch_up: it was to run until it had caught up.
     is_service: it was to run until it is stopped. has_failed: one of its processes exited with an error.
     baseline: topic -> the [key, value] pairs of a run without faults. verified: the exit code of `--verify`.
+    is_assertion: `verified` stands for an assertion of a test.
     doubt: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
     committing: the groups that commit offsets in a run without faults.
     """
@@ -45,6 +46,7 @@ class Facts:
     input_ids: Sequence[str] | None = None
     output_ids: Sequence[str] | None = None
     verified: int | None = None
+    is_assertion: bool = False
     doubt: str | None = None
     committing: Sequence[str] = ()
 

@@ -25,7 +25,9 @@ CONSUMER_PROGRESS = Rule(
 PRODUCER_PROGRESS = Rule(
     "ProducerProgress", "After the faults, a producer with an unfinished write succeeds again.", "manual", assumes=()
 )
-VERIFIED = Rule("VerifySucceeds", "The command of `--verify` succeeds.", "manual", assumes=())
+VERIFIED = Rule(
+    "VerifySucceeds", "The command of `--verify` succeeds, and a test's assertions hold.", "manual", assumes=()
+)
 
 #: The values of `--allow`, and the rules that each turns into a note.
 ALLOWANCES = {"losses": (LOST,), "duplicates": (TWICE, REPEATED), "reordering": (ORDER, KEY_ORDER), "skips": (SKIPPED,)}

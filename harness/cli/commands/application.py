@@ -67,10 +67,16 @@ CLUSTER = (
     *shared.VERDICT,
 )
 CAMPAIGN = (
+    Option("--virtual-time", FLAG, "Run a Python program that uses asyncio inside the simulation: fast, and exact."),
     Option("--runs", IntRange(1, 50), "Run a campaign of this many seeds, after one run without faults."),
     shared.FIRST.here(unset="--seed", default=None),
     shared.FAULTS.here("`all` has those that Kafka survives without loss."),
-    shared.JOBS.here("Runs mostly wait, so it may exceed the CPUs. They must not share files.", "1", callback=None),
+    shared.JOBS.here(
+        "Runs in real time mostly wait, so it may exceed the CPUs. They must not share files.",
+        "1; with --virtual-time, one for each CPU",
+        callback=None,
+    ),
+    shared.DASK.here("It needs --virtual-time, and the application on each worker."),
     *(shared.UNTIL_FAILURE, shared.TIME_LIMIT, shared.KEEP, shared.RESUME, shared.SHRINK),
     shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="5m"),
 )
@@ -123,6 +129,7 @@ def exec_command(words: tuple[str, ...], **options: Any) -> int:
     fencepost exec --topic orders:3 --schedule lost-ack -- python app.py
     fencepost exec --schedule all --pipeline orders:invoices -- java -jar app.jar
     fencepost exec --runs 50 --jobs 4 --pipeline orders:invoices -- ./app
+    fencepost exec --runs 500 --virtual-time -- python app.py
 
     The command gets KAFKA_BOOTSTRAP_SERVERS, FENCEPOST_INSTANCE, and a directory for its files in FENCEPOST_RUN_DIR. In
     its arguments, {bootstrap}, {instance} and {run_dir} are replaced. It runs once for each --schedule; `all` stands
@@ -178,12 +185,23 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
     from fencepost.harness.terminal.junit import remove_junit
 
     schedules = options.get("schedules", [])
+    if options["virtual_time"]:
+        from fencepost.harness.virtual.virtual_time import in_virtual_time
+
+        plan = in_virtual_time(plan, sys.argv[1:])
+    else:
+        refuse(["dask"], "use it with --virtual-time")
+    if (instead := click.get_current_context().obj) is not None:  # `replay` has read a stored command line
+        return int(instead(plan))
     with interruptible():
         if is_campaign(options):
             return application_campaign.run_and_print(plan, schedules, options, report)
-        refuse([option.name for option in CAMPAIGN], "use it with --runs")
+        # A failure in virtual time is shrunk without a campaign too.
+        allowed = ("virtual_time", "shrinks", "budget") if plan.is_exact else ()
+        refuse([option.name for option in CAMPAIGN if option.name not in allowed], "use it with --runs")
         series = Series(plan, options["seed"], lambda: remove_junit(options["junit"]))
         outcomes = series.run_all(schedules or [Schedule(NO_FAULTS, [])])
+        application_output.reduce_exact_failures(plan, outcomes, options)
     return application_output.conclude(outcomes, len(schedules) > 1, plan.name, options)
 
 

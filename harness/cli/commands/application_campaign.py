@@ -11,25 +11,24 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.campaign import ApplicationSubject, applicable
 from fencepost.harness.application.generated_faults import application_kinds
 from fencepost.harness.application.plan import Plan
-from fencepost.harness.application.reduction import Reduced, reduce_failures
+from fencepost.harness.application.reduced import Reduced
+from fencepost.harness.application.reduction import reduce_failures
 from fencepost.harness.application.scenarios import Schedule
 from fencepost.harness.application.series import Outcome, Series
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.cli.commands import application_output, campaign_output
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
-from fencepost.harness.cli.options import pools, refuse, remark
+from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.search.campaign import available_cpus
 from fencepost.harness.search.results import UNLIMITED, Campaign
 from fencepost.harness.terminal import output
 from fencepost.harness.terminal.junit import remove_junit, write_junit
 from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.printer import Printer
-from fencepost.histories.durations import clock, rounded_duration
+from fencepost.histories.durations import clock
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.plurals import count
 from fencepost.histories.streamed_json import StreamedArray
-from fencepost.nemesis.core.events import APPLICATION, FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fields import FaultError
 
 #: Gets the campaign, and a page unless the output is JSON. It prints on the page, or returns more fields.
@@ -40,13 +39,20 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
     """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
     first = options["seed"] if options["first"] is None else options["first"]
     jobs = options["jobs"] or (available_cpus() if plan.is_exact else 1)
-    options = {"dask": None, **options, "first": first, "jobs": jobs}
+    options = {**options, "first": first, "jobs": jobs}
     _check(plan, schedules, options)
     series, files = Series(plan, 1, lambda: remove_junit(options["junit"]), is_quiet=True), _changed_at()
     reference = series.run_without_faults()
     assert reference.result is not None
     if not _can_go_on(reference.result, series, schedules):
+        application_output.reduce_exact_failures(plan, [reference], options)
         return application_output.conclude([_never_valid(plan, reference)], False, plan.name, options)
+    if (file := plan.time.shared_file()) is not None and (jobs > 1 or options["dask"]):
+        why = f"the application writes to {file}; for several runs at once, keep its files in FENCEPOST_RUN_DIR"
+        if options["dask"]:
+            raise InputError(f"--dask: {why}")
+        remark(f"one run at a time, because {why}")
+        jobs = options["jobs"] = 1
     if jobs > 1 and (shared := [name for name, time_ns in _changed_at().items() if files.get(name) != time_ns]):
         remark(f"--jobs {jobs}: {shared[0]} changed during the run; runs must keep their files in FENCEPOST_RUN_DIR")
     schedules, notes = applicable(plan, series.reference, schedules) if schedules else ([], [])
@@ -59,8 +65,8 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
         _print_campaign(page, done, reference.result, notes, report)
     reduced: dict[str, Reduced] = {}
     if done.count("invalid") and not done.interrupted:
-        with pools(options["dask"], jobs) as make_pool, Progress() as watch:
-            reduced = reduce_failures(done, options["budget"] / 1_000_000, options["shrinks"], watch, make_pool)
+        with Progress() as watch:
+            reduced = reduce_failures(done, options["budget"] / 1_000_000, options["shrinks"], watch)
     if page is None:
         output.print_json({**_data(done, reduced, notes), **((report and report(done, None)) or {})})
     else:
@@ -144,40 +150,16 @@ def _print_campaign(
 def _print_end(page: Printer, campaign: Campaign, reduced: Mapping[str, Reduced]) -> None:
     for one in reduced.values():
         page.line()
-        page.line(
-            (one.rule, "bold"), f" of seed {one.seed} returned in {one.returned} of {count(one.repeats, 'repeat')}"
-        )
-        if one.runs > one.repeats or len(one.faults) < one.before:
-            effort = f"({count(one.runs, 'run')}, {clock(one.elapsed_s)})"
-            page.listed("shrunk", [f"{count(one.before, 'fault')} to {len(one.faults)}   {effort}"], 2)
-            for place, fault in enumerate(one.faults, 1):
-                page.line(
-                    f"    {place}. {_when(fault, one.faults)}: {scheduled_fault_words(fault, one.faults)}", hang=7
-                )
-            if not one.finished:
-                why = "interrupted" if one.interrupted else "the time limit was reached; a larger --budget may help"
-                page.line(f"  {why}", style="yellow")
+        application_output.print_reduced(page, one)
         if one.run_directory is not None:
             output.print_replay_lines(page, output.replay_line(one.run_directory), explains=True)
             output.print_report_line(page, one.run_directory)
             again = f"--seed {one.seed} --schedule {shlex.quote(one.run_directory)}"
-            page.listed("again", [f"to run the application under these faults, give {again} instead of --runs"], 2)
+            again = f"to run the application under these faults, give {again} instead of --runs"
+            page.listed("again", [again] * (not one.is_exact), 2)
     if reduced:
         page.line()
         campaign_output.print_verdict(page, campaign)
-
-
-def _when(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> str:
-    """Return "at committed 17", or "300 ms after fault 1 began"."""
-    trigger = fault.get("at_point")
-    if trigger is None:
-        return f"at {rounded_duration(fault['at_us'])}"
-    place = next((place for place, one in enumerate(schedule, 1) if one.get("name", "") == trigger.get("after")), None)
-    when = f"{rounded_duration(trigger['delay_us'])} after" if trigger.get("delay_us") else "at"
-    if trigger["point"] in (FAULT_BEGAN, FAULT_ENDED):
-        return f"{when} the {'start' if trigger['point'] == FAULT_BEGAN else 'end'} of fault {place}"
-    since = f" since fault {place}" if place else ""
-    return f"{when} `{trigger['point'].removeprefix(APPLICATION)}` number {trigger['count']}{since}"
 
 
 def _data(campaign: Campaign, reduced: Mapping[str, Reduced], notes: Sequence[str]) -> dict[str, Any]:

@@ -26,7 +26,9 @@ _FIXED: dict[str, Any] = {"topics": (), "pipelines": (), "key": None, "allow": (
 _OWN = (
     Option("--runs", IntRange(1, 50), "Number of seeds, after one run without faults.", "as many as fit"),
     shared.TIME_LIMIT.here(unset="5m, unless --runs or --schedule is given"),
-    shared.JOBS.here("Runs mostly wait.", "three for each CPU, at most 12", callback=None),
+    shared.JOBS.here(
+        "Runs in real time mostly wait.", "three for each CPU, at most 12; in virtual time, one", callback=None
+    ),
     shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="90s"),
 )
 _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(own.name for own in _OWN))]
@@ -43,7 +45,7 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     faults. Compare what it tells its caller with the log, and demand that it goes on.
 
     \b
-    fencepost client aiokafka
+    fencepost client aiokafka --virtual-time
     fencepost client confluent-kafka --python .venv-old/bin/python --runs 50
     fencepost client --json -- ./my-driver
 
@@ -111,7 +113,8 @@ def _choose_defaults(options: dict[str, Any]) -> None:
     if options["runs"] is None and options["time_limit"] is None:
         options |= {"runs": len(options["schedules"])} if options["schedules"] else {"time_limit": _TIME_LIMIT_US}
     most = 1 if options["port"] else _MOST_JOBS
-    options["jobs"] = options["jobs"] or min(most, _JOBS_PER_CPU * available_cpus())
+    if options["port"] or not options["virtual_time"]:
+        options["jobs"] = options["jobs"] or min(most, _JOBS_PER_CPU * available_cpus())
 
 
 def _fail(why: str, options: Mapping[str, Any]) -> int:

@@ -25,6 +25,13 @@ if TYPE_CHECKING:
     from fencepost.harness.cli.run_spec import RunOptions
 
 
+_RUN_APPLICATION = Option(
+    "--run-application runs_application",
+    FLAG,
+    "For a run in virtual time that somebody else has stored: run its command, which can do all that you can.",
+)
+
+
 @click.command(short_help="Simulate one cluster under one schedule of faults.")
 @declared(shared.SEED, *shared.SIMULATED_RUN)
 def run(seed: int | None, **options: Any) -> int:
@@ -83,9 +90,16 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
     "--at", Name("time", lambda _: ["violation"], "12.5s"), "Instead, show every node at this time, or `violation`."
 )
 @Option("--interactive", FLAG, "Step through the run, as `fencepost debug` does.")
+@Option("--pdb", FLAG, "For a run in virtual time: stop in the application's own code at the time of --at.")
+@_RUN_APPLICATION
 @shared.JSON
-def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool, as_json: bool) -> int:
-    """Run a stored run again and compare it event by event. The default is the latest run."""
+def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool, as_json: bool, **options: Any) -> int:
+    """Run a stored run again and compare it event by event. The default is the latest run.
+
+    If you have stored it with --virtual-time, this runs the application again.
+    """
+    if options["pdb"] and (interactive or as_json):
+        raise InputError(f"--pdb: cannot be used with {'--json' if as_json else '--interactive'}")
     if interactive and (at is not None or as_json):
         raise InputError(f"--interactive: cannot be used with {'--json' if as_json else '--at; use `goto` instead'}")
     run_dir = chosen_run(run_dir, store)
@@ -95,6 +109,12 @@ def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool,
     from fencepost.harness.terminal import output, replay_output
     from fencepost.harness.terminal.progress import Progress
 
+    if options["pdb"] or options["runs_application"] or (at is None and replays.is_virtual(run_dir)):
+        from fencepost.harness.cli.commands.virtual_runs import replay_application
+
+        code = replay_application(run_dir, at, as_json, options["pdb"], options["runs_application"])
+        if code is not None:
+            return code
     if at is not None:
         with Progress() as watch:
             moment = replays.moment(run_dir, at, None if at == "violation" else read_duration(at), watch)
@@ -165,10 +185,14 @@ def report(run_dir: Path | None, store: Path, output: Path | None) -> int:
 @shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
 @shared.JOBS
 @shared.STORE_OF_RUN.here(unset="beside the run", default=None)
+@_RUN_APPLICATION
 @shared.JSON
-def shrink(run_dir: Path | None, rule: str | None, budget: int, jobs: int, store: Path | None, as_json: bool) -> int:
+def shrink(
+    run_dir: Path | None, rule: str | None, budget: int, jobs: int, store: Path | None, as_json: bool, **options: Any
+) -> int:
     """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
     from fencepost.harness.cli.commands import shrink_output
+    from fencepost.harness.runs.replay import is_virtual
     from fencepost.harness.runs.store import check_store
     from fencepost.harness.search.shrinking import shrink_run
     from fencepost.harness.terminal import output
@@ -177,6 +201,11 @@ def shrink(run_dir: Path | None, rule: str | None, budget: int, jobs: int, store
     run_dir = chosen_run(run_dir, store or shared.DEFAULT_STORE)
     store = store or run_dir.resolve().parent
     check_store(store)
+    if is_virtual(run_dir):
+        from fencepost.harness.cli.commands.virtual_runs import shrink_application
+
+        return shrink_application(run_dir, store, rule, budget, as_json, options["runs_application"])
+    shared.refuse(["runs_application"], "use it with a run in virtual time")
     with Progress() as watch:
         shrunk = shrink_run(run_dir, store, rule, budget / 1_000_000, shrink_output.progress_callback(watch), jobs)
     output.print_json(shrunk.to_data()) if as_json else shrink_output.print_shrunk(shrunk)

@@ -7,7 +7,7 @@ one test, such as a second failure, get numbered directories.
 import re
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from hypothesis import currently_in_test_context
 from hypothesis.control import current_build_context
@@ -16,6 +16,9 @@ from fencepost.harness.property.context import context
 from fencepost.harness.report.writing import report_failure
 from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.run import RunResult, report, store_run
+
+if TYPE_CHECKING:
+    from fencepost.harness.application.verdict import ApplicationResult
 
 #: Longer directory names are truncated. Names that then collide get a number.
 _LONGEST = 120
@@ -28,12 +31,24 @@ def store_failed_run(result: RunResult, test: str) -> Path:
     """
     number = _current.number(test, result.digest)
     owner = test if number == 1 else f"{test} run {number}"
-    if _current.is_shown:
+    if is_shown():
         explain(result)
     directory = store_run(result, context.folder / context.store, name=_name(owner), test=owner)
-    if _current.is_shown:
+    if is_shown():
         report_failure(result, report(result))
     return context.store / directory.name
+
+
+def is_shown() -> bool:
+    """Return whether the user will see a run that fails now. Hypothesis shows only its final examples."""
+    return not currently_in_test_context() or _is_final(current_build_context())
+
+
+def store_failed_application(result: "ApplicationResult", with_records: bool) -> str | None:
+    """Store the run of the current test's coroutine. Return its directory, or None if it cannot be stored."""
+    store = context.store if context.folder == Path.cwd() else context.folder / context.store
+    result.store(store, _name(context.test), with_records)
+    return result.data["run_directory"]  # type: ignore[no-any-return]
 
 
 def _name(owner: str) -> str:
@@ -50,11 +65,6 @@ class _CurrentTest:
     test: str = ""
     example: Any = None
     digests: list[str] = field(default_factory=list)
-
-    @property
-    def is_shown(self) -> bool:
-        """Whether the user will see this run. Hypothesis shows only its final examples."""
-        return self.example is None or _is_final(self.example)
 
     def number(self, test: str, digest: str) -> int:
         """Return the run's number within its test, from 1. A new example starts again, unless both are final."""

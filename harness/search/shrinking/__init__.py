@@ -34,7 +34,7 @@ def shrink_run(
     if "application" in results:
         raise InputError(
             f"{run_directory}: the run of a real application cannot be shrunk, because its requests would "
-            "change; try it with fewer faults"
+            "change; try it with fewer faults, or with --virtual-time"
         )
     rule, name = _rule(run_directory, results, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:

@@ -1,0 +1,162 @@
+"""`replay` and `shrink` of a run in virtual time. Both run the application again, and say so first."""
+
+import contextlib
+import os
+import shlex
+from collections.abc import Callable
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from fencepost.harness.application.plan import Plan
+from fencepost.harness.application.reduction import Attempt, reduce_failure
+from fencepost.harness.cli.commands.application_output import print_reduced
+from fencepost.harness.cli.options import remark
+from fencepost.harness.real.system.signals import interruptible
+from fencepost.harness.runs import replay as replays
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.terminal import output, replay_output
+from fencepost.harness.terminal.progress import Progress
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.virtual.stored_command import StoredCommand, read_command
+from fencepost.harness.virtual.supervisor import LeftDebugger
+from fencepost.harness.virtual.virtual_time import VirtualTime
+from fencepost.histories.durations import read_duration, seconds
+from fencepost.histories.errors import EXIT_CODES, EXIT_UNKNOWN, EXIT_VALID, InputError
+from fencepost.histories.history import read_history
+from fencepost.histories.store import HISTORY, run_file
+
+#: The commands that run an application.
+_COMMANDS = ("exec", "client")
+_NO_COMMAND = "it has no command: it is of a test, of real time or of --no-records, or its command line held a secret"
+
+
+def replay_application(run_dir: Path, at: str | None, as_json: bool, debugs: bool, may_run: bool) -> int | None:
+    """Run the application again, and return the exit code. Return None if only its recording may be replayed."""
+    if at is not None and not debugs:
+        raise InputError("--run-application: with --at, use it with --pdb")
+    command = _permitted(run_dir, may_run)
+    if isinstance(command, str):
+        if debugs or may_run:
+            raise InputError(command)
+        remark(f"{command}; only the recorded requests are replayed")
+        return None
+    if debugs:
+        time_us = _violation_us(run_dir) if at in (None, "violation") else read_duration(at or "")
+        return _with_plan(command, lambda plan, time: _debug(plan, time, command, time_us))
+    directory = run_dir.resolve()
+    return _with_plan(command, lambda plan, time: _compare(plan, time, command, directory, as_json))
+
+
+def shrink_application(
+    run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, may_run: bool
+) -> int:
+    """Repeat and shrink a stored failure, one run at a time. Return the exit code."""
+    broken = [violation["rule"] for violation in replays.stored_results(run_dir).get("violations", [])]
+    if not broken or rule not in (None, *broken):
+        raise InputError(f"{run_dir}: this run did not break {rule or 'a rule'}, so there is nothing to shrink")
+    if isinstance(command := _permitted(run_dir, may_run), str):
+        raise InputError(command)
+    directory, store = str(run_dir.resolve()), store.resolve()
+
+    def shrink(plan: Plan, _: VirtualTime) -> int:
+        plan = replace(plan, cluster=plan.cluster | {"store": store})
+        failure = Attempt(plan, command.run._replace(is_quiet=True), rule or broken[0], repeats=directory)
+        with Progress() as watch:
+            reduced = reduce_failure(failure, budget_us / 1_000_000, True, watch)
+        if as_json:
+            output.print_json(asdict(reduced))
+        else:
+            print_reduced(page := Printer(), reduced)
+            output.print_replay_lines(page, output.replay_line(str(reduced.run_directory)), explains=True)
+        return EXIT_VALID if reduced.returned else EXIT_UNKNOWN
+
+    return _with_plan(command, shrink)
+
+
+def _permitted(run_dir: Path, may_run: bool) -> StoredCommand | str:
+    """Return the stored command, or why it is not run. That of somebody else runs in the current directory."""
+    if (stored := read_command(run_dir)) is None:
+        return f"{run_dir}: {_NO_COMMAND}"
+    command, is_own = stored
+    if not (is_own or may_run):
+        return (
+            f"{run_dir}: you have not stored this run on this machine, so its command needs --run-application: "
+            f"{_line(command)}"
+        )
+    return command if is_own and os.path.isdir(command.directory) else command._replace(directory=os.getcwd())
+
+
+def _line(command: StoredCommand) -> str:
+    return shlex.join(["fencepost", *command.arguments])
+
+
+def _with_plan(command: StoredCommand, use: Callable[[Plan, VirtualTime], int]) -> int:
+    """Let the stored command line make its plan, and use that instead of running it."""
+
+    def take(plan: Plan) -> int:
+        if not isinstance(time := plan.time, VirtualTime):
+            raise InputError("the stored command does not run in virtual time")
+        time.prepared, time.arguments = command.prepared, command.arguments
+        with interruptible():
+            return use(plan, time)
+
+    (name, *arguments), root = command.arguments, click.get_current_context().find_root()
+    assert isinstance(root.command, click.Group)
+    if name not in _COMMANDS or (stored := root.command.get_command(root, name)) is None:
+        raise InputError(f"the stored command is `fencepost {name:.40}`, which runs no application")
+    place = "" if command.directory == os.getcwd() else f" in {command.directory}"
+    remark(f"running seed {command.run.seed} again{place}: {_line(command)}")
+    with contextlib.chdir(command.directory), stored.make_context(name, arguments, root, obj=take) as context:
+        return int(stored.invoke(context))
+
+
+def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Path, as_json: bool) -> int:
+    with Progress() as watch:
+        result = plan.run(command.run._replace(is_quiet=True), watch)
+        compared = replays.replay(run_dir, watch, result.run)
+        where = time.difference(run_dir, result)
+    is_changed = time.sources.digest != command.sources
+    is_explained = is_changed or compared.model != replays.SAME
+    verdict = "valid" if where is None else "unknown" if is_explained else "invalid"
+    if as_json:
+        again: dict[str, Any] = {name: result.data[name] for name in ("verdict", "violations", "gaps")}
+        again |= {"difference": where, "code": replays.CHANGED if is_changed else replays.SAME}
+        own = {"verdict": verdict, "identical": where is None, "application": again}
+        output.print_json(replay_output.replay_data(compared) | own)
+        return EXIT_CODES[verdict]
+    page = Printer()
+    if where is None:
+        replay_output.print_replay(compared)
+    else:
+        page.line(("different", "bold red"), f"  {where}", hang=11)
+        causes = ["the application's code has changed since this run was stored"] * is_changed
+        page.listed("note", [*causes, *filter(None, [replays.SINCE.get(compared.model)])], 2)
+    result.print(page)
+    return EXIT_CODES[verdict]
+
+
+def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) -> int:
+    time.debug_us = time_us
+    try:
+        result = plan.run(command.run, NO_PROGRESS)
+    except LeftDebugger:
+        return EXIT_VALID
+    if not time.observed.has_debugged:
+        ended = seconds(result.run.header["application"]["ended_us"])
+        raise InputError(f"--at: none of the application's own code ran after {seconds(time_us)}; it ended at {ended}")
+    result.print(Printer())
+    return EXIT_VALID
+
+
+def _violation_us(run_dir: Path) -> int:
+    """Return when the first violation began. It is mostly found only after the application has ended."""
+    violations = replays.stored_results(run_dir).get("violations")
+    if not violations:
+        raise InputError(f"{run_dir}: this run has no violation; give --at a time, such as 12.5s")
+    first, events = violations[0], read_history(run_file(run_dir, HISTORY)).events
+    times_us = [events[index].time_us for index in first.get("events") or () if index < len(events)]
+    times_us += [step["time_us"] for step in first.get("steps") or () if type(step.get("time_us")) is int]
+    return int(min([first["time_us"], *times_us]))

@@ -1,0 +1,170 @@
+"""The fixture `virtual_cluster`: runs a test's coroutine against a simulated cluster, in virtual time."""
+
+import inspect
+import pickle
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import Any, Self
+
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.harness.application import real_time
+from fencepost.harness.application.arguments import read_time_us
+from fencepost.harness.application.course import Verification
+from fencepost.harness.application.instances import Command
+from fencepost.harness.application.plan import Plan, Run, Time
+from fencepost.harness.application.topic_access import Record
+from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
+from fencepost.harness.property.context import context
+from fencepost.harness.property.examples import defer, note_tested, warn_of
+from fencepost.harness.property.untraced import untraced
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.virtual.cluster import VirtualCluster
+from fencepost.harness.virtual.coroutines import Application, Ending, launch_coroutine
+from fencepost.harness.virtual.difference import difference
+from fencepost.harness.virtual.supervisor import Launcher
+from fencepost.histories.errors import InputError
+from fencepost.nemesis.core.faults import Fault
+
+_FAULTS = "the faults of virtual_cluster"
+_NONE_INJECTED = "the application reached no step at which a generated fault begins"
+_HASHING = (
+    "PYTHONHASHSEED is not 0, so another pytest process may order sets differently and get other runs; "
+    "run pytest with PYTHONHASHSEED=0"
+)
+#: These end an example or a test on purpose.
+_NOT_FAILURES = ("UnsatisfiedAssumption", "Skipped", "XFailed")
+
+
+class _TestCluster(VirtualCluster):
+    """The coroutine's assertions count like `--verify`."""
+
+    @property
+    def endings(self) -> dict[int, Ending]:
+        return {instance: pickle.loads(data) for instance, data in sorted(self.observed.results.items())}
+
+    def stop(self, watch: ProgressListener = NO_PROGRESS) -> None:
+        super().stop(watch)
+        for ending in self.endings.values():
+            if ending.is_assertion:
+                self.course.verification = Verification(1, [], is_assertion=True)
+
+
+@dataclass
+class _TestTime(Time):
+    """inputs: the records that each topic begins with. cluster: that of the last run."""
+
+    application: Application
+    inputs: Mapping[str, Any]
+    cluster: _TestCluster = field(init=False)
+
+    def new_cluster(self, arguments: dict[str, Any], run: Run, watch: ProgressListener) -> _TestCluster:
+        self.cluster = _TestCluster(Launcher(lambda _: partial(launch_coroutine, self.application)), **arguments)
+        for topic, records in self.inputs.items():
+            self.cluster.produce_many(topic, records)
+        return self.cluster
+
+
+@dataclass(frozen=True, slots=True)
+class CoroutineRun:
+    """A run that has passed. value: what the coroutine of instance 0 has returned."""
+
+    result: ApplicationResult
+    value: Any
+    _cluster: VirtualCluster
+
+    def records(self, topic: str) -> list[Record]:
+        """Return the committed records, partition after partition."""
+        return self._cluster.records(topic)
+
+    def assert_valid(self) -> Self:
+        """Return the run, which `run` has checked already."""
+        return self
+
+
+class CoroutineCluster:
+    """Each run has a new cluster, with the arguments of the test's marker `virtual_cluster`."""
+
+    def __repr__(self) -> str:
+        return "virtual_cluster"
+
+    def run(
+        self,
+        application: Application,
+        faults: Iterable[Any] = (),
+        *,
+        inputs: Mapping[str, Any] | None = None,
+        seed: int | None = None,
+        until_caught_up: bool = False,
+        restarts: int = 0,
+    ) -> CoroutineRun:
+        """Run a coroutine function once for each instance. Raises AssertionError unless the run is valid.
+
+        application: it may take the bootstrap servers. It runs in a fork, so return what the test needs to know.
+        faults: from `application_faults`, or as for `live_cluster.inject`.
+        inputs: by topic, the records that are there first, as for `live_cluster.produce_many`.
+        until_caught_up, restarts: as the options of `fencepost exec`.
+        """
+        __tracebackhide__ = True
+        if not (callable(application) or inspect.isawaitable(application)):
+            raise InputError(f"virtual_cluster.run: {application!r:.60} is not a coroutine function")
+        options = dict(context.virtual_cluster)
+        own_seed, instances = options.pop("seed", 1), options.pop("instances", 1)
+        seed = next(one for one in (context.seed, seed, own_seed) if one is not None)
+        time = _TestTime(application, inputs or {})
+        plan = Plan(Command(["python"], None, restarts), real_time.perform, options, time=time, instances=instances)
+        timeout_us = read_time_us("timeout", options.get("timeout", "10m"))
+        plan = replace(plan, timeout_us=timeout_us, until_caught_up=until_caught_up)
+        given = [faults] if isinstance(faults, str | Mapping) else faults
+        run = Run("test", seed, [one.to_data() if isinstance(one, Fault) else one for one in given], is_quiet=True)
+        try:
+            with untraced():
+                return _checked(plan, run, time)
+        finally:
+            if inspect.iscoroutine(application):
+                application.close()
+
+
+def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
+    __tracebackhide__ = True
+    result = plan.run(run, NO_PROGRESS)
+    cluster, notes = time.cluster, [_HASHING] * bool(sys.flags.hash_randomization)
+    endings = cluster.endings
+    for ending in endings.values():
+        if ending.value is not None and not set(ending.error).isdisjoint(_NOT_FAILURES):
+            raise ending.value
+    if any(ending.error for ending in endings.values()) or not _passes(run, result):
+        errors = [ending.text for ending in endings.values() if ending.error]
+        raise AssertionError(
+            "\n".join(
+                [*(one.removeprefix("AssertionError: ") for one in errors), _words(plan, run, time, result, notes)]
+            )
+        )
+    warn_of([*notes, *result.data["application"]["notes"]])
+    return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
+
+
+def _passes(run: Run, result: ApplicationResult) -> bool:
+    """An example none of whose generated faults has begun is set aside. The test fails if all are."""
+    is_generated = bool(run.faults) and all(isinstance(one, dict) and "draws" in one for one in run.faults)
+    if is_generated and not injected_faults(result.events):
+        is_clean = result.verdict != "invalid" and all(gap.kind == GapKind.FAULT_MISSED for gap in result.run.gaps)
+        return is_clean and defer(_FAULTS, _NONE_INJECTED)
+    note_tested(_FAULTS)
+    return result.verdict == "valid"
+
+
+def _words(plan: Plan, run: Run, time: _TestTime, result: ApplicationResult, notes: Sequence[str]) -> str:
+    """Store and repeat the run if the user will see it, and return its verdict."""
+    lines = list(notes)
+    if is_shown():
+        directory = store_failed_application(result, plan.cluster.get("records", True))
+        if directory is not None:
+            again = plan.run(run, NO_PROGRESS)
+            where = difference(Path(directory), again, time.cluster.observed.lines)
+            lines.insert(0, "The run repeats exactly." if where is None else f"A second run differs: {where}")
+    return "\n".join([result.words().rstrip(), *lines])

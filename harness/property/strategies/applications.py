@@ -1,0 +1,51 @@
+"""A strategy for the faults of an application. Each begins at one of its steps, such as its third acknowledgement."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from hypothesis import strategies as st
+
+from fencepost.harness.property.strategies.faults import GeneratedFaults
+from fencepost.histories.durations import read_duration
+from fencepost.histories.errors import InputError
+from fencepost.nemesis.core.events import APPLICATION
+from fencepost.nemesis.core.faults import Fault, Trigger
+
+#: Those that every application reaches come first.
+_STEPS = ("working", "acknowledged", "producing", "fetched", "committing", "committed", "ending-transaction")
+_COUNTS = (1, 2, 3, 5, 8, 13, 21)
+_DURATIONS_US = (200_000, 1_000_000, 3_000_000, 6_000_000, 15_000_000, 45_000_000, 90_000_000)
+#: The kinds that hit the broker at which the step takes place, the mildest first. None of them loses data.
+_OF_BROKERS = ("reset", "pause", "isolate", "shutdown", "kill")
+_OF_INSTANCES = ("pause", "shutdown", "kill")
+
+
+def application_faults(
+    kinds: Sequence[str] = _OF_BROKERS, longest: str = "15s", max_size: int = 4, hit_application: bool = False
+) -> st.SearchStrategy[list[Fault]]:
+    """Generate 1 to `max_size` faults for `virtual_cluster.run`. They shrink to fewer, earlier and shorter ones.
+
+    kinds: of reset, pause, isolate, shutdown and kill. longest: no fault lasts longer.
+    hit_application: they also pause the coroutine, or end it and start it again from its beginning.
+    Raises InputError.
+    """
+    longest_us = read_duration(longest)
+    if isinstance(kinds, str) or not kinds or not set(kinds) <= set(_OF_BROKERS) or longest_us <= 0 or max_size < 1:
+        raise InputError(
+            f"application_faults: kinds is a list of {', '.join(_OF_BROKERS)}; longest and max_size are above 0"
+        )
+    hits = [(kind, "here") for kind in _OF_BROKERS if kind in kinds]
+    hits += [(kind, "peer") for kind in _OF_INSTANCES if kind in kinds and hit_application]
+    durations_us = [*(one for one in _DURATIONS_US if one < longest_us), longest_us]
+    fault = st.builds(_fault, *map(st.sampled_from, (hits, _STEPS, _COUNTS, durations_us)))
+    return st.lists(fault, min_size=1, max_size=max_size).map(
+        lambda faults: GeneratedFaults(replace(one, draws=place) for place, one in enumerate(faults))
+    )
+
+
+def _fault(hit: tuple[str, str], step: str, count: int, duration_us: int) -> Fault:
+    kind, role = hit
+    trigger = Trigger(APPLICATION + step, count, is_generated=True)
+    if kind == "reset":
+        return Fault(kind, 0, None, trigger, {"role": role}, others="clients")
+    return Fault(kind, duration_us, None, trigger, {"role": role})

@@ -1,0 +1,79 @@
+"""`LiveCluster` in virtual time: the same faults, checks and verdict, with the application inside the simulation."""
+
+import contextlib
+from collections.abc import Iterator
+from dataclasses import replace
+from functools import partial
+from typing import Any, Self
+
+from fencepost.harness.application.instances import Command
+from fencepost.harness.application.live_cluster import LiveCluster
+from fencepost.harness.application.security import read_users
+from fencepost.harness.runs.output_lines import write_lines
+from fencepost.harness.virtual.preparation import Prepared
+from fencepost.harness.virtual.server import VirtualServer
+from fencepost.harness.virtual.supervisor import Launcher, Observed, VirtualSupervisor
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.server import WireServer
+from fencepost.harness.wire.spec import WireSpec
+from fencepost.histories.errors import InputError
+from fencepost.histories.store import OUTPUT
+
+#: The key of the history's hashes, unless the records are secret. With a random one, digests would differ.
+KNOWN_SALT = "virtual time"
+
+
+class VirtualCluster(LiveCluster):
+    """prepared: what it begins with, or None. salt: the key of the hashes in the history.
+
+    The other arguments are those of `LiveCluster`. observed: what the processes have done so far.
+    """
+
+    server: VirtualServer
+
+    def __init__(
+        self, launcher: Launcher, prepared: Prepared | None = None, salt: str = KNOWN_SALT, **arguments: Any
+    ) -> None:
+        if arguments.get("tls") or arguments.get("client_certs") or read_users(arguments.get("users", ())).names:
+            raise InputError("--tls, --client-certs and --user are not simulated in virtual time; use real time")
+        self._launcher, self._prepared, self._salt = launcher, prepared or Prepared(), salt
+        self._started: list[VirtualSupervisor] = []
+        self.observed = Observed()
+        super().__init__(**arguments)
+        self.course.is_virtual = True
+        self.course.files[OUTPUT] = partial(write_lines, self.observed.lines)
+
+    def __enter__(self) -> Self:
+        """The control port stays silent, because its requests would come at no exact time."""
+        self.note_failures(self._prepared.failures)
+        self.course.output = self._prepared.output
+        for topic, partition, records in self._prepared.records:
+            self._writer.write(topic, records, partition)
+        return self
+
+    def __exit__(self, error_type: type[BaseException] | None, *details: object) -> None:
+        for supervisor in self._started if error_type is not None else ():
+            supervisor.kill()
+        super().__exit__(error_type, *details)
+
+    def new_supervisor(self, command: Command, instances: int) -> VirtualSupervisor:
+        supervisor = VirtualSupervisor(self.server, command, instances, self.variables, self._launcher, self.observed)
+        self._started.append(supervisor)
+        return supervisor
+
+    def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> VirtualServer:
+        self._address = host, port, advertised_host
+        contents = spec.contents and replace(spec.contents, salt=self._salt)
+        return VirtualServer(replace(spec, topics=tuple(self._prepared.topics) or spec.topics, contents=contents))
+
+    @contextlib.contextmanager
+    def _serving_commands(self) -> Iterator[str]:
+        """The commands may use any client, in real time. They get a copy of the cluster, so the run stays exact."""
+        copy = WireExecution.replaying(self.server.execution.recording)
+        copy.run_until(self.server.now_us)
+        with WireServer(copy, *self._address) as server:
+            yield server.bootstrap_servers()
+
+    def _stop_application(self) -> None:
+        super()._stop_application()
+        self.course.unsupported = self.observed.unsupported

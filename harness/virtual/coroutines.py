@@ -1,0 +1,106 @@
+"""Runs a coroutine of a test as an instance of the application: in a fork of the test's process."""
+
+import asyncio
+import contextlib
+import gc
+import inspect
+import logging
+import os
+import pickle
+import sys
+import traceback
+import warnings
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, NamedTuple, NoReturn
+
+from fencepost.harness.virtual.guest import channel, frames, start
+from fencepost.harness.virtual.guest.scheduler import scheduler
+from fencepost.harness.virtual.launch import Child, Descriptors
+
+#: A coroutine, or a function that returns one. That may take the bootstrap servers.
+Application = Awaitable[Any] | Callable[..., Awaitable[Any]]
+
+
+class Ending(NamedTuple):
+    """How a coroutine has ended. value: what it returned, or its exception if that can be pickled.
+
+    error: the names of the exception's classes, or nothing. text: it, and its traceback through the user's own code.
+    """
+
+    value: Any = None
+    error: tuple[str, ...] = ()
+    text: str = ""
+
+    @property
+    def is_assertion(self) -> bool:
+        """Whether an `assert` or `pytest.fail` has ended it."""
+        return not {"AssertionError", "Failed"}.isdisjoint(self.error)
+
+
+def launch_coroutine(application: Application, variables: Mapping[str, str], files: Descriptors) -> Child:
+    """A `Launch`. The process sends an `Ending` as its result."""
+    with warnings.catch_warnings():
+        # Python warns of other threads, such as those of pytest-xdist. The child uses nothing that they lock.
+        warnings.simplefilter("ignore", DeprecationWarning)
+        pid = os.fork()
+    if pid == 0:
+        _run(application, variables, files)
+    return Child(pid, lambda: os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+
+
+def _run(application: Application, variables: Mapping[str, str], files: Descriptors) -> NoReturn:
+    code = 1
+    try:
+        _leave_the_test(variables)
+        start.attach(**start.take_descriptors(*files), can_simulate_sqlite=start.install())
+        ending = _ending(application, variables["KAFKA_BOOTSTRAP_SERVERS"])
+        scheduler.tell(channel.RESULT, pickle.dumps(ending))
+        code = int(bool(ending.error) and not ending.is_assertion)
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        os._exit(code)
+
+
+def _leave_the_test(variables: Mapping[str, str]) -> None:
+    """Undo what pytest and Hypothesis have done to the process, and do what a new one gets from its environment."""
+    os.environ.update(variables)
+    gc.callbacks.clear()
+    sys.stdout, sys.stderr = (open(number, "w", 1, errors="replace", closefd=False) for number in (1, 2))  # noqa: SIM115
+    root = logging.getLogger()
+    root.handlers = [one for one in root.handlers if not type(one).__module__.startswith("_pytest")]
+
+
+def _ending(application: Application, servers: str) -> Ending:
+    async def main() -> Any:
+        if not callable(application):
+            return await application
+        return await (application(servers) if inspect.signature(application).parameters else application())
+
+    try:
+        value = asyncio.run(main())
+    except BaseException as error:
+        if isinstance(error, SystemExit) and not error.code:
+            return Ending()
+        first = _first_of(error)
+        return Ending(_picklable(first), tuple(kind.__name__ for kind in type(first).__mro__), _own_traceback(first))
+    if value is not None and _picklable(value) is None:
+        return Ending(None, ("TypeError",), f"TypeError: it returned a {type(value).__name__}, which cannot be pickled")
+    return Ending(value)
+
+
+def _first_of(error: BaseException) -> BaseException:
+    """A task group wraps what its tasks raise."""
+    return _first_of(error.exceptions[0]) if isinstance(error, BaseExceptionGroup) else error
+
+
+def _picklable(value: Any) -> Any:
+    with contextlib.suppress(Exception):
+        pickle.loads(pickle.dumps(value))
+        return value
+    return None
+
+
+def _own_traceback(error: BaseException) -> str:
+    stack = [frame for frame in traceback.extract_tb(error.__traceback__) if frames.is_own(frame.filename)]
+    return "".join([*traceback.format_exception_only(error), *traceback.format_list(stack)]).rstrip()

@@ -1,0 +1,108 @@
+"""Finds where two runs of an application that should be the same first differ."""
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+from itertools import zip_longest
+from pathlib import Path
+from typing import TypeVar
+
+from fencepost.harness.application.output_tail import without_secrets
+from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.runs.output_lines import MOST_LINES, Line, read_lines
+from fencepost.harness.runs.replay import first_difference, stored_results
+from fencepost.harness.wire.recording import Input, Kind, read_recording
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.history import read_history
+from fencepost.histories.store import HISTORY, RECORDING, run_file
+
+T = TypeVar("T")
+
+#: These differ between any two runs, without an effect: memory addresses, and the run's directory.
+_INCIDENTAL = re.compile(r"0x[0-9a-f]{6,}|fencepost-run-\w+")
+_TEXT = re.compile(rb"[ -~]{4,}")
+_SHOWN = 60
+_VERBS = {Kind.OPEN: "connected to", Kind.DATA: "sent a request to", Kind.CLOSE: "disconnected from"}
+
+
+def difference(run_directory: Path, result: ApplicationResult, lines: Sequence[Line]) -> str | None:
+    """Return where a run first differs from a stored one, or None if they have the same history and verdict.
+
+    lines: what the application printed. Raises InputError if the stored run cannot be read.
+    """
+    stored = stored_results(run_directory)
+    if stored.get("digest") == result.data["digest"]:
+        is_same = stored.get("verdict") == result.verdict
+        return None if is_same else "the application did the same, but the checking commands had other results"
+    found = list(_in_histories(read_history(run_file(run_directory, HISTORY)).events, list(result.events)))
+    if (run_directory / RECORDING).is_file():
+        inputs = read_recording(run_directory / RECORDING).inputs
+        found = [*_in_lines(read_lines(run_directory), lines), *_in_inputs(inputs, result.recording.inputs), *found]
+    time_us, words = min(found, key=lambda one: one[0], default=(0, "the stored results do not match their history"))
+    return f"at {seconds(time_us)}, {words}"
+
+
+def _first_pair(before: Sequence[T], now: Sequence[T]) -> Iterator[tuple[T | None, T | None]]:
+    """Yield the first two items that differ, if any."""
+    for pair in zip_longest(before, now):
+        if pair[0] != pair[1]:
+            yield pair
+            return
+
+
+def _earliest_us(*pair: Line | Input | Event | None) -> int:
+    return min(one.time_us for one in pair if one is not None)
+
+
+def _in_lines(before: Sequence[Line], now: Sequence[Line]) -> Iterator[tuple[int, str]]:
+    """Only the last lines of each run are kept, so those before both begin are left out."""
+    begin_us = max((lines[0].time_us for lines in (before, now) if len(lines) >= MOST_LINES), default=-1)
+    before, now = (
+        [one._replace(text=_INCIDENTAL.sub("...", one.text)) for one in lines if one.time_us > begin_us]
+        for lines in (before, now)
+    )
+    for one, other in _first_pair(before, now):
+        if one is not None and other is not None and one[:2] == other[:2]:
+            yield one.time_us, f"instance {one.instance} first printed {one.text!r}, and then {other.text!r}"
+
+
+def _in_inputs(before: Sequence[Input], now: Sequence[Input]) -> Iterator[tuple[int, str]]:
+    for one, other in _first_pair(before, now):
+        if one is not None and other is not None and one[:3] == other[:3] and one.kind == Kind.DATA:
+            first, then = _contrast(one.data, other.data)
+            instance, broker = _ends(before, one.connection)
+            yield one.time_us, f"instance {instance} first sent broker {broker} {first}, and then {then}"
+        elif any(each is not None and each.kind in _VERBS for each in (one, other)):
+            yield _earliest_us(one, other), f"first {_act(before, one)}, and then {_act(now, other)}"
+
+
+def _ends(inputs: Sequence[Input], connection: int) -> list[int]:
+    """Return the instance and the broker of a connection."""
+    opening = next((one for one in inputs if one.kind == Kind.OPEN and one.connection == connection), None)
+    return [0, 0] if opening is None else json.loads(opening.data)
+
+
+def _act(inputs: Sequence[Input], one: Input | None) -> str:
+    if one is None or one.kind not in _VERBS:
+        return "the application did nothing" + ("" if one is None else f" until {seconds(one.time_us)}")
+    instance, broker = _ends(inputs, one.connection)
+    return f"instance {instance} {_VERBS[one.kind]} broker {broker} at {seconds(one.time_us)}"
+
+
+def _contrast(one: bytes, other: bytes) -> list[str]:
+    """Return the last text in which two requests differ. A checksum or a length differs earlier, and says nothing."""
+    for pair in _first_pair(*(_TEXT.findall(data)[::-1] for data in (one, other))):
+        texts = [without_secrets((text or b"").decode()) for text in pair]
+        same = next((place for place, (left, right) in enumerate(zip(*texts, strict=False)) if left != right), 0)
+        start = max(0, same - _SHOWN // 2)
+        return [f"a request with {text[start : start + _SHOWN]!r}" for text in texts]
+    return [f"a request of {len(one)} bytes", f"one of {len(other)} bytes with other content"]
+
+
+def _in_histories(before: list[Event], now: list[Event]) -> Iterator[tuple[int, str]]:
+    if (index := first_difference(before, now)) is not None:
+        pair = [events[index] if index < len(events) else None for events in (before, now)]
+        first, then = ("missing" if one is None else f"{one.type} {one.f} {one.key or ''}".strip() for one in pair)
+        how = f"has other values ({first})" if first == then else f"was first {first}, and then {then}"
+        yield _earliest_us(*pair), f"event {index} {how}"

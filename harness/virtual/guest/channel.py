@@ -1,0 +1,107 @@
+"""The messages between a process of the application and the host. Each is a tuple that begins with its kind."""
+
+import marshal
+import socket
+import struct
+from collections.abc import Sequence
+from typing import Any
+
+#: The environment variable that says, as JSON, what `start.boot` is to do.
+VARIABLE = "FENCEPOST_VIRTUAL_TIME"
+#: The wall clock at virtual time 0: May 2033. What a setup has stamped with the real time is then in the past.
+EPOCH_US = 2_000_000_000_000_000
+#: The names of the brokers never resolve (RFC 2606), so a client that escapes the simulation reaches nothing.
+BROKER_HOST, BROKER_PORT = "broker-{}.fencepost.invalid", 9092
+
+# From the process.
+#: (): Python has started. The answer is (the time, the seed).
+HELLO = "hello"
+#: (until when or None, whether it may be woken late). The answer is (the time, messages).
+WAIT = "wait"
+#: (connection, broker id)
+CONNECT = "connect"
+#: (what cannot be simulated). The process ends.
+UNSUPPORTED = "unsupported"
+#: (path): it has opened a database, or a file for writing, outside its run's directory.
+SHARED_FILE = "shared file"
+#: (pickle): what a test's coroutine has returned or raised.
+RESULT = "result"
+#: (): it has stopped in the debugger.
+STOPPED = "stopped"
+#: (): the user has left the debugger.
+QUIT = "quit"
+
+# From the host.
+#: (connection, whether the broker has accepted it)
+CONNECTED = "connected"
+#: (number)
+SIGNAL = "signal"
+#: (a line to print): stop in the debugger at the next line of the user's code.
+DEBUG = "debug"
+
+# From both.
+#: (connection, bytes)
+DATA = "data"
+#: (connection)
+CLOSE = "close"
+
+# From the host to a fork server.
+#: (environment variables), with four file descriptors. The answer is (the process id).
+FORK = "fork"
+#: (process id). The answer is (its exit code).
+REAP = "reap"
+
+#: What a process writes into the file for its stack if its instance has a process already.
+SECOND_PROCESS = b"second process"
+
+Message = tuple[Any, ...]
+
+_LENGTH = struct.Struct("=I")
+#: The two ends may be different versions of Python. All of them read this format.
+_FORMAT = 4
+_READ_BYTES = 1 << 16
+_MOST_DESCRIPTORS = 8
+
+
+class Channel:
+    """One end of a pair of sockets. descriptors: the file descriptors that have arrived."""
+
+    def __init__(self, end: socket.socket) -> None:
+        self.socket = end
+        self.descriptors: list[int] = []
+        self._unread = bytearray()
+
+    def send(self, *message: Any, descriptors: Sequence[int] = ()) -> None:
+        """Send a message. Raises OSError if the other end has gone."""
+        body = marshal.dumps(message, _FORMAT)
+        data = _LENGTH.pack(len(body)) + body
+        if descriptors:
+            data = data[socket.send_fds(self.socket, [data], descriptors) :]
+        if data:
+            self.socket.sendall(data)
+
+    def receive(self) -> Message:
+        """Wait for the next message. Raises EOFError if the other end has gone."""
+        while (message := self.take()) is None:
+            self.read()
+        return message
+
+    def read(self) -> None:
+        """Wait for more bytes. Raises EOFError if the other end has gone."""
+        try:
+            data, descriptors, _, _ = socket.recv_fds(self.socket, _READ_BYTES, _MOST_DESCRIPTORS)
+        except ConnectionError:
+            raise EOFError from None
+        if not data:
+            raise EOFError
+        self._unread += data
+        self.descriptors += descriptors
+
+    def take(self) -> Message | None:
+        """Return the next message if it has been read completely."""
+        unread = self._unread
+        if len(unread) < _LENGTH.size or len(unread) < (end := _LENGTH.size + _LENGTH.unpack_from(unread)[0]):
+            return None
+        message: Message = marshal.loads(unread[_LENGTH.size : end])
+        del unread[:end]
+        return message

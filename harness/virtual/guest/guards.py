@@ -1,0 +1,96 @@
+"""Notices what cannot be simulated, before it has any effect. `native` does the same for code that is not Python."""
+
+import os
+import select
+import signal
+import socket
+import sys
+from collections.abc import Callable
+from typing import Any, NoReturn
+
+from . import channel, frames
+from .connections import broker_at, other_service
+from .patching import original, redirect, set_attribute
+from .scheduler import scheduler
+
+#: By package, what it means if that blocks on a socket or waits for several.
+_LIBRARIES = {
+    "kafka": "a client with threads of its own (kafka-python)",
+    **{name: f"another event loop ({name})" for name in ("uvloop", "trio", "gevent", "eventlet", "twisted", "curio")},
+}
+#: These modules of Python run a program to learn about the machine.
+_ASK_THE_SYSTEM = ("ctypes.util", "platform", "uuid")
+_PROCESS_EVENTS = ("subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system")
+
+
+def install(can_simulate_sqlite: bool) -> None:
+    """Begin to watch."""
+    hooks: dict[str, Callable[..., None]] = {
+        **dict.fromkeys(("socket.connect", "socket.sendto"), _on_connect),
+        **dict.fromkeys(_PROCESS_EVENTS, _on_process),
+        "open": _on_open,
+        "sqlite3.connect": lambda path: _on_database(path, can_simulate_sqlite),
+    }
+    sys.addaudithook(lambda event, arguments: hooks[event](*arguments) if event in hooks else None)
+    set_attribute(socket.socket, "listen", lambda *_: _refuse("a server outside asyncio"))
+    _watch_waiting()
+    for timer in (signal.alarm, signal.setitimer):
+        redirect(timer, lambda *_: _refuse("a timer that sends a signal"))
+
+
+def _refuse(what: str) -> NoReturn:
+    packages = [module.partition(".")[0] for module in frames.calling_modules()]
+    scheduler.refuse(next((_LIBRARIES[package] for package in packages if package in _LIBRARIES), what))
+
+
+def _asks_the_system() -> bool:
+    return any(module in _ASK_THE_SYSTEM for module in frames.calling_modules())
+
+
+def _on_connect(_: socket.socket, address: Any) -> None:
+    host, port = address[:2] if isinstance(address, tuple) else (address, None)
+    _refuse(other_service(host, port) if broker_at(host) is None else "a Kafka client with sockets of its own")
+
+
+def _on_process(*_: object) -> None:
+    if not _asks_the_system():
+        _refuse("a child process")
+
+
+def _watch_waiting() -> None:
+    """Python's `selectors` tries each of these functions when it is imported, which has happened by now."""
+
+    def watched(real: Callable[..., Any]) -> Callable[..., Any]:
+        return lambda *given: real(*given) if _asks_the_system() else _refuse("waiting for sockets outside asyncio")
+
+    for function in (select.select, select.poll):
+        redirect(function, watched(original(function)))
+    for name in ("epoll", "kqueue"):
+        if hasattr(select, name):
+            kind = getattr(select, name)
+            method = "poll" if name == "epoll" else "control"
+            set_attribute(kind, method, watched(getattr(kind, method)))
+
+
+_reported: set[str] = set()
+
+
+def _on_open(path: Any, _: object, flags: int) -> None:
+    """A temporary file has a name of its own, and so has a new file of bytecode."""
+    if flags & (os.O_WRONLY | os.O_RDWR) and not flags & os.O_EXCL and not isinstance(path, int):
+        _note_file(os.fsdecode(path))
+
+
+def _on_database(path: Any, can_simulate: bool) -> None:
+    name = os.fsdecode(path)
+    if not can_simulate and os.environ.get("FENCEPOST_INSTANCE", "0") != "0":
+        scheduler.refuse("SQLite in several instances, with a Python that hides SQLite's functions")
+    if name and ":memory:" not in name and "mode=memory" not in name:
+        _note_file(name.removeprefix("file:").partition("?")[0] if name.startswith("file:") else name)
+
+
+def _note_file(name: str) -> None:
+    path, own = os.path.abspath(name), os.path.join(os.environ.get("FENCEPOST_RUN_DIR", os.devnull), "")
+    if path not in _reported and not path.startswith(("/dev/", "/proc/", own)) and not os.path.isdir(path):
+        _reported.add(path)
+        scheduler.tell(channel.SHARED_FILE, path)

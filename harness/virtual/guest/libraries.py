@@ -1,0 +1,75 @@
+"""What particular libraries need in virtual time. Each is changed when it is imported."""
+
+import importlib.abc
+import importlib.machinery
+import sys
+from collections.abc import Callable
+from functools import partial
+from types import ModuleType
+from typing import Any
+
+from . import frames
+from .patching import rebind, set_attribute
+from .scheduler import scheduler
+
+#: These use uvloop only if it is installed.
+_UVLOOP_IS_OPTIONAL = ("faststream", "uvicorn")
+
+
+def _use_python_builder(name: str, module: ModuleType) -> None:
+    """aiokafka's compiled builder of batches stamps records with the real time."""
+    if (in_python := getattr(module, f"_{name}Py", None)) is not None:
+        rebind({getattr(module, name): in_python})
+
+
+def _hash_brokers_by_address(module: ModuleType) -> None:
+    """aiokafka chooses from a set of them. Their rack is None, whose hash differs between processes in Python 3.11."""
+    set_attribute(module.BrokerMetadata, "__hash__", lambda broker: hash((broker.host, broker.port)))
+
+
+def _refuse_clients(module: ModuleType) -> None:
+    """Only a client starts threads. Libraries import the package in case they need it."""
+    refuse = scheduler.refusing("a client with threads of its own (confluent-kafka)")
+    for client in ("Producer", "Consumer", "_AdminClientImpl"):
+        for method in ("__new__", "__init__") if hasattr(module, client) else ():
+            set_attribute(getattr(module, client), method, refuse)
+
+
+_CHANGES: dict[str, Callable[[ModuleType], None]] = {
+    "aiokafka.record.default_records": partial(_use_python_builder, "DefaultRecordBatchBuilder"),
+    "aiokafka.record.legacy_records": partial(_use_python_builder, "LegacyRecordBatchBuilder"),
+    "aiokafka.structs": _hash_brokers_by_address,
+    "confluent_kafka.cimpl": _refuse_clients,
+    # It starts processes without an audit event.
+    "multiprocessing.util": lambda module: set_attribute(
+        module, "spawnv_passfds", scheduler.refusing("a child process")
+    ),
+}
+
+
+class _Finder(importlib.abc.MetaPathFinder):
+    """Makes the changes, and hides uvloop from those that can do without it."""
+
+    def find_spec(self, name: str, path: Any = None, target: Any = None) -> Any:
+        if name == "uvloop":
+            importer = next(one for one in frames.calling_modules()[1:] if not one.startswith(("importlib", "_frozen")))
+            if importer.partition(".")[0] in _UVLOOP_IS_OPTIONAL:
+                raise ModuleNotFoundError("uvloop is not used in virtual time", name=name)
+        spec: Any = importlib.machinery.PathFinder.find_spec(name, path) if name in _CHANGES else None
+        if spec is not None:
+            execute = spec.loader.exec_module
+
+            def execute_and_change(module: ModuleType) -> None:
+                execute(module)
+                _CHANGES[name](module)
+
+            spec.loader.exec_module = execute_and_change
+        return spec
+
+
+def install() -> None:
+    """Change those that have been imported, and watch for the others."""
+    for name, change in _CHANGES.items():
+        if name in sys.modules:
+            change(sys.modules[name])
+    sys.meta_path.insert(0, _Finder())

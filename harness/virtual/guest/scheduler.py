@@ -1,0 +1,167 @@
+"""Runs the threads of the process one at a time, and lets the host advance the time when all of them wait."""
+
+import _thread
+import contextlib
+import os
+import random
+import signal
+from collections.abc import Callable
+from typing import Any, NoReturn
+
+from . import channel, frames
+
+#: A thread that reads the clock this often without waiting is waiting for the clock.
+_READS_PER_STEP = 1_000
+
+
+class Runner:
+    """A thread. wake_us: when it is to go on; None if only another thread or the host can wake it.
+
+    is_idle: the host may wake it a little late. baton: the real lock on which it waits for its turn.
+    """
+
+    def __init__(self) -> None:
+        self.ident = _thread.get_ident()
+        self.wake_us: int | None = 0
+        self.is_idle = False
+        self.baton = _thread.allocate_lock()
+        self.baton.acquire()
+
+
+class Scheduler:
+    """now_us: the virtual time. random: decides all that the seed varies in this process.
+
+    handlers: what to do with each kind of message from the host. has_sent: the host has yet to act on a message.
+    on_resume: is called in each thread that has waited.
+    """
+
+    def __init__(self) -> None:
+        self.now_us = 0
+        self.random = random.Random(0)
+        self.main = self.current = Runner()
+        self.runners = [self.main]
+        self.handlers: dict[str, Callable[..., None]] = {channel.SIGNAL: self._on_signal}
+        self.has_sent = False
+        self.on_resume: Callable[[], None] | None = None
+        self._host: channel.Channel | None = None
+        self._signals: list[int] = []
+        self._reads = 0
+        self._has_waited = False
+
+    def attach(self, host: channel.Channel) -> str:
+        """Join the simulation, and return the seed of this process."""
+        self._host, self._reads, self.main.ident = host, 0, _thread.get_ident()
+        self.now_us, seed = self._ask(channel.HELLO)
+        self.random.seed(f"{seed} scheduler")
+        return str(seed)
+
+    def send(self, *message: Any) -> None:
+        """Send the host a message on which it has to act."""
+        self.has_sent = True
+        self.tell(*message)
+
+    def tell(self, *message: Any) -> None:
+        """Send the host a message that has no effect on the run."""
+        if self._host is not None:
+            try:
+                self._host.send(*message)
+            except OSError:
+                os._exit(1)
+
+    def refuse(self, what: str, has_place: bool = False) -> NoReturn:
+        """End the process, because it does what cannot be simulated. An exception could be caught and ignored."""
+        stack = [(frame.f_code.co_filename, frame.f_lineno) for frame in frames.callers()]
+        self.send(channel.UNSUPPORTED, what if has_place else what + frames.place(stack))
+        os._exit(1)
+
+    def refusing(self, what: str) -> Callable[..., NoReturn]:
+        """Return a function that refuses this, whatever its arguments are."""
+        return lambda *_, **__: self.refuse(what)
+
+    def read_clock_us(self) -> int:
+        """Return the time. As with a real clock, a later reading is a little later."""
+        self._reads += 1
+        # What libraries do when they are imported must not matter, because some are imported before the run.
+        self.now_us += self._has_waited
+        if self._reads >= _READS_PER_STEP and self._host is not None and _thread.get_ident() == self.current.ident:
+            self._exchange(self.now_us + _READS_PER_STEP, is_idle=False)
+        return self.now_us
+
+    def deadline_us(self, seconds: float | None) -> int | None:
+        """Return the time after so many seconds, or None for no limit."""
+        return None if seconds is None else self.now_us - int(-seconds * 1_000_000 // 1)
+
+    def sleep(self, seconds: float) -> None:
+        """`time.sleep`"""
+        if seconds < 0:
+            raise ValueError("sleep length must be non-negative")
+        end_us = max(self.deadline_us(seconds) or 0, self.now_us + 1)
+        while self.now_us < end_us:
+            self.block(end_us)
+
+    def block(self, until_us: int | None, is_idle: bool = True) -> None:
+        """Let others run until this time, or until `wake`. It also returns after a signal's handler has run."""
+        me = self.current
+        self.require_known_thread()
+        me.wake_us, me.is_idle = until_us, is_idle
+        if self._pass_on() is not me:
+            me.baton.acquire()
+        if self.on_resume is not None:
+            self.on_resume()
+        while me is self.main and self._signals:
+            signal.raise_signal(self._signals.pop(0))
+
+    def wake(self, runner: Runner, delay_us: int = 0) -> None:
+        """End a thread's `block` after this delay, at the latest."""
+        self.require_known_thread()
+        if runner.wake_us is None or runner.wake_us > self.now_us + delay_us:
+            runner.wake_us, runner.is_idle = self.now_us + delay_us, False
+
+    def leave(self) -> None:
+        """Note that the current thread ends."""
+        self.runners.remove(self.current)
+        self._pass_on()
+
+    def is_another_due(self) -> bool:
+        """Return whether a thread other than the current one could run."""
+        return len(self.runners) > 1 and any(runner is not self.current for runner in self._due())
+
+    def require_known_thread(self) -> None:
+        """Refuse a thread that `threading` has not started."""
+        if _thread.get_ident() != self.current.ident:
+            self.refuse("a thread that native code has started")
+
+    def _due(self) -> list[Runner]:
+        return [one for one in self.runners if one.wake_us is not None and one.wake_us <= self.now_us]
+
+    def _pass_on(self) -> Runner:
+        """Choose the thread that runs next, and start it unless it is this one."""
+        while not (due := self._due()):
+            timed = [(one.wake_us, one.is_idle) for one in self.runners if one.wake_us is not None]
+            self._exchange(*min(timed, default=(None, True)))
+        chosen = due[0] if len(due) == 1 else self.random.choice(due)
+        if chosen is not self.current:
+            self.current = chosen
+            chosen.baton.release()
+        return chosen
+
+    def _exchange(self, until_us: int | None, is_idle: bool) -> None:
+        now_us, messages = self._ask(channel.WAIT, until_us, is_idle)
+        self.now_us, self.has_sent, self._reads, self._has_waited = max(self.now_us, now_us), False, 0, True
+        for kind, *fields in messages:
+            self.handlers[kind](*fields)
+
+    def _ask(self, *message: Any) -> channel.Message:
+        self.send(*message)
+        with contextlib.suppress(EOFError):
+            if self._host is not None:
+                return self._host.receive()
+        os._exit(1)
+
+    def _on_signal(self, number: int) -> None:
+        self._signals.append(number)
+        self.wake(self.main)
+
+
+#: The one of this process.
+scheduler = Scheduler()

@@ -1,0 +1,104 @@
+"""Puts a process into the simulation."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import faulthandler
+import fcntl
+import gc
+import importlib
+import json
+import os
+import resource
+import signal
+import socket
+import sys
+import threading
+from collections.abc import Sequence
+
+from . import clocks, connections, debugger, guards, libraries, loop, native, randomness, sqlite, threads
+from .channel import REAP, SECOND_PROCESS, VARIABLE, Channel
+from .scheduler import scheduler
+
+
+def boot() -> None:
+    """Do what the environment variable asks for. On return, Python runs the user's program."""
+    task = json.loads(os.environ.get(VARIABLE, "{}"))
+    if "seed" in task:
+        randomness.install()
+        randomness.seed(task["seed"])
+    elif task:
+        can_simulate_sqlite = install()
+        if "server" in task:
+            task = _serve_forks(Channel(socket.socket(fileno=task["server"])), task["preload"])
+        attach(task["channel"], task["stack"], can_simulate_sqlite)
+
+
+def install() -> bool:
+    """Replace the clocks, randomness, threads and event loop. Return whether SQLite's could be replaced too."""
+    gc.disable()
+    for part in (clocks, randomness, threads, connections, loop, libraries, debugger):
+        part.install()
+    randomness.hash_by_seed(asyncio.Future, concurrent.futures.Future, threading.Thread)
+    return sqlite.install()
+
+
+def attach(channel: int, stack: int, can_simulate_sqlite: bool) -> None:
+    """Join the run at the other end of the channel. stack: the file that gets the stack if SIGSYS ends the process."""
+    gc.freeze()
+    try:
+        fcntl.lockf(stack, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError:
+        os.write(stack, SECOND_PROCESS)
+        os._exit(1)
+    # A program that replaces itself with `os.exec` joins again.
+    os.environ[VARIABLE] = json.dumps({"channel": channel, "stack": stack})
+    for descriptor in (channel, stack):
+        os.set_inheritable(descriptor, True)
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    faulthandler.register(signal.SIGSYS, stack, all_threads=False, chain=True)
+    native.confine()
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    randomness.seed(scheduler.attach(Channel(_Unclosed(fileno=channel))))
+    randomness.seed_process_id()
+    guards.install(can_simulate_sqlite)
+
+
+class _Unclosed(socket.socket):
+    """The host takes the end of the channel for the end of the process. So only the kernel may close it."""
+
+    def __del__(self) -> None:
+        self.detach()
+
+
+def _serve_forks(host: Channel, modules: Sequence[str]) -> dict[str, int]:
+    """Import libraries once, then fork for each start of the application. Only the new processes return."""
+    for name in modules:
+        with contextlib.suppress(Exception):  # the application will get the error itself
+            importlib.import_module(name)
+    gc.freeze()
+    with contextlib.suppress(EOFError, OSError):
+        while True:
+            kind, argument = host.receive()
+            if kind == REAP:
+                host.send(os.waitstatus_to_exitcode(os.waitpid(argument, 0)[1]))
+            elif pid := os.fork():
+                while host.descriptors:
+                    os.close(host.descriptors.pop())
+                host.send(pid)
+            else:
+                host.socket.close()
+                os.environ.update(argument)
+                return take_descriptors(*host.descriptors)
+    os._exit(0)
+
+
+def take_descriptors(channel: int, stack: int, stdout: int, stderr: int) -> dict[str, int]:
+    """In a new fork: begin a process group with this output. Return the first arguments of `attach`."""
+    os.setsid()
+    for descriptor, stream in ((stdout, sys.__stdout__), (stderr, sys.__stderr__)):
+        assert stream is not None
+        os.dup2(descriptor, stream.fileno())
+        os.close(descriptor)
+    return {"channel": channel, "stack": stack}

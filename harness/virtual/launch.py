@@ -1,0 +1,185 @@
+"""Starts the processes of an application with `guest` in them.
+
+A command that is Python itself is started once, as a *fork server*. It stops before the user's program, imports the
+libraries that the program uses, and forks for each start of an instance. That saves most of the time of a run.
+"""
+
+import atexit
+import contextlib
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from fencepost.harness.application.instances import start_program
+from fencepost.harness.virtual.guest.channel import FORK, REAP, VARIABLE, Channel
+from fencepost.histories.errors import InputError
+
+#: A process may work for this long without waiting, in real time.
+MOST_STEP_S = 30
+_BOOT = str(Path(__file__).with_name("boot"))
+_PYTHON = re.compile(r"python[\d.]*")
+#: These run another program, which may be Python.
+_WRAPPERS = ("sh", "bash", "dash", "zsh", "env", "nice", "nohup", "time", "timeout", "uv", "poetry", "pipenv")
+#: With these options Python does not import `sitecustomize` from PYTHONPATH.
+_ISOLATING = re.compile(r"-[a-zA-Z]*[IES][a-zA-Z]*")
+
+
+class Descriptors(NamedTuple):
+    """The files of a new process. stack: it writes its stack there if it is stopped for what it does."""
+
+    channel: int
+    stack: int
+    stdout: int
+    stderr: int
+
+
+class Child(NamedTuple):
+    """pid: also the id of its process group. wait: waits for its end, and returns its exit code or minus its signal."""
+
+    pid: int
+    wait: Callable[[], int]
+
+
+#: Starts a process with these further environment variables. Raises InputError.
+Launch = Callable[[Mapping[str, str], Descriptors], Child]
+
+
+def why_not_python(words: Sequence[str]) -> str | None:
+    """Return why `guest` cannot get into this command, if that is known before it runs."""
+    name = os.path.basename(words[0])
+    if _PYTHON.fullmatch(name):
+        options = words[1 : next((place for place, word in enumerate(words) if place and word[:1] != "-"), len(words))]
+        return next((f"Python with the option {one}" for one in options if _ISOLATING.fullmatch(one)), None)
+    is_program = shutil.which(words[0]) is not None and _first_line(words[0])[:2] != "#!"
+    return f"a program that is not Python ({name})" if is_program and name not in _WRAPPERS else None
+
+
+def boot_variables(task: Mapping[str, object]) -> dict[str, str]:
+    """Return the environment variables that make Python do this task of `guest.start.boot`."""
+    return {
+        VARIABLE: json.dumps(task),
+        "PYTHONPATH": os.pathsep.join(filter(None, (_BOOT, os.environ.get("PYTHONPATH")))),
+        "PYTHONHASHSEED": "0",
+    }
+
+
+def launch_command(
+    words: Sequence[str], libraries: Sequence[str], variables: Mapping[str, str], files: Descriptors
+) -> Child:
+    """A `Launch` of a command. libraries: what a fork server imports."""
+    if not _is_python(words[0]):
+        return launch_directly(words, False, variables, files)
+    if os.path.basename(words[0]) == "faststream":
+        libraries = [*libraries, "faststream.cli"]
+    key = (threading.get_ident(), os.getcwd(), tuple(words), tuple(libraries), tuple(os.environ.items()))
+    server = _fork_servers.pop(key, None)
+    if server is None or server.has_ended:
+        server = _ForkServer(words, libraries)
+    _fork_servers[key] = server
+    return server.fork(variables, files)
+
+
+def launch_directly(
+    words: Sequence[str], has_terminal: bool, variables: Mapping[str, str], files: Descriptors
+) -> Child:
+    """A `Launch` without a fork server. has_terminal: it uses our own input and output, for a debugger."""
+    process = _start(
+        words,
+        {**variables, **boot_variables({"channel": files.channel, "stack": files.stack})},
+        pass_fds=(files.channel, files.stack),
+        **({} if has_terminal else {"stdin": subprocess.DEVNULL, "stdout": files.stdout, "stderr": files.stderr}),
+        start_new_session=not has_terminal,
+    )
+    return Child(process.pid, process.wait)
+
+
+def close_fork_servers(keep: int = 0) -> None:
+    """End this thread's fork servers, except so many that it has used last. Call it between runs."""
+    own = [key for key in list(_fork_servers) if key[0] == threading.get_ident()]
+    for key in own[: max(0, len(own) - keep)]:
+        _fork_servers.pop(key).close()
+
+
+atexit.register(close_fork_servers)
+
+
+class _ForkServer:
+    """It ends when its channel does, so it cannot outlive us."""
+
+    def __init__(self, words: Sequence[str], libraries: Sequence[str]) -> None:
+        self._name = words[0]
+        ours, theirs = socket.socketpair()
+        ours.settimeout(2 * MOST_STEP_S)
+        self._channel = Channel(ours)
+        with theirs:
+            self._process = _start(
+                words,
+                boot_variables({"server": theirs.fileno(), "preload": list(libraries)}),
+                pass_fds=(theirs.fileno(),),
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                start_new_session=True,
+            )
+
+    @property
+    def has_ended(self) -> bool:
+        return self._process.poll() is not None
+
+    def fork(self, variables: Mapping[str, str], files: Descriptors) -> Child:
+        try:
+            pid = self._ask(FORK, dict(variables), files)
+        except (EOFError, OSError):
+            raise InputError(
+                f"{self._name}: it did not start in virtual time, which needs CPython 3.11 or newer with ctypes"
+            ) from None
+        return Child(pid, partial(self._reap, pid))
+
+    def close(self) -> None:
+        self._channel.socket.close()
+        self._process.kill()
+        self._process.wait()
+
+    def _reap(self, pid: int) -> int:
+        with contextlib.suppress(EOFError, OSError):
+            return self._ask(REAP, pid)
+        return -signal.SIGKILL
+
+    def _ask(self, kind: str, argument: object, descriptors: Sequence[int] = ()) -> int:
+        try:
+            self._channel.send(kind, argument, descriptors=descriptors)
+            return int(self._channel.receive()[0])
+        except BaseException:
+            self.close()  # a late answer would be taken for that of the next request
+            raise
+
+
+#: By thread, directory, command, libraries and environment. The one that was used last is at the end.
+_fork_servers: dict[tuple[object, ...], _ForkServer] = {}
+
+
+def _start(words: Sequence[str], variables: Mapping[str, str], **options: object) -> "subprocess.Popen[bytes]":
+    return start_program(words, {**variables, "PYTHONUNBUFFERED": "1"}, **options)
+
+
+def _is_python(program: str) -> bool:
+    """Whether it is Python, or a script of Python such as `faststream`."""
+    names = [program, *_first_line(program).split()]
+    return os.path.basename(program) not in _WRAPPERS and any(_PYTHON.fullmatch(os.path.basename(one)) for one in names)
+
+
+def _first_line(program: str) -> str:
+    try:
+        with open(shutil.which(program) or program, "rb") as file:
+            line = file.readline(512)
+    except (OSError, ValueError):
+        return ""
+    return line.decode(errors="replace") if line.startswith(b"#!") else ""

@@ -1,0 +1,64 @@
+"""Background work of the host in virtual time, such as `--feed`. It has a thread, and runs only when it is resumed."""
+
+import threading
+from collections.abc import Callable
+
+#: `join` gives the work this long to end.
+_JOIN_S = 3_600
+
+
+class Sleeper:
+    """A `Background`. sleep: that of the server. end_us: when it is due. is_running: it has been resumed."""
+
+    def __init__(
+        self, work: Callable[[], None], now_us: int, sleep: Callable[[float, Callable[[], bool]], None]
+    ) -> None:
+        self.end_us, self.is_running = now_us, False
+        self._sleep = sleep
+        self._until: Callable[[], bool] = bool
+        self._has_ended = False
+        self._error: BaseException | None = None
+        self._its_turn, self._our_turn = threading.Semaphore(0), threading.Semaphore(0)
+        self._thread = threading.Thread(target=self._run, args=(work,), name="fencepost background", daemon=True)
+        self._thread.start()
+
+    def is_alive(self) -> bool:
+        return not self._has_ended
+
+    def join(self) -> None:
+        self._sleep(_JOIN_S, lambda: self._has_ended)
+
+    def is_due(self, now_us: int) -> bool:
+        """Return whether what it waits for has happened."""
+        return not self._has_ended and (self.end_us <= now_us or self._until())
+
+    def resume(self) -> None:
+        """Let it run until it waits again. Raises what the work raises."""
+        self.is_running = True
+        self._its_turn.release()
+        try:
+            self._our_turn.acquire()
+        except KeyboardInterrupt:
+            self._our_turn.acquire(timeout=1)
+            raise
+        finally:
+            self.is_running = False
+        if self._has_ended:
+            self._thread.join()
+        if self._error is not None:
+            raise self._error
+
+    def wait(self, end_us: int, until: Callable[[], bool]) -> None:
+        """In its own thread: wait until this time, or until the condition holds."""
+        self.end_us, self._until = end_us, until
+        self._our_turn.release()
+        self._its_turn.acquire()
+
+    def _run(self, work: Callable[[], None]) -> None:
+        self._its_turn.acquire()
+        try:
+            work()
+        except BaseException as error:
+            self._error = error
+        self._has_ended = True
+        self._our_turn.release()

@@ -1,0 +1,54 @@
+"""Finds the source files of the user's application: the Python files in and below the folder of its script."""
+
+import hashlib
+import os
+import re
+from collections.abc import Iterator, Sequence
+from itertools import islice
+from pathlib import Path
+from typing import NamedTuple
+
+_MOST_FILES, _MOST_FOLDERS = 2_000, 2_000
+#: These are slow to import, and importing them does the same in every run.
+_LIBRARIES = ("aiokafka", "aiosqlite", "pydantic", "sqlalchemy", "faststream", "faststream.kafka")
+_IMPORT = re.compile(rb"^(?:from|import) +([\w.]+)", re.MULTILINE)
+_NOT_SOURCES = ("__pycache__", "node_modules", "site-packages")
+
+
+class Sources(NamedTuple):
+    """digest: a hash of the files' names and contents. libraries: those of `_LIBRARIES` that they import."""
+
+    digest: str
+    libraries: tuple[str, ...]
+
+
+def read_sources(words: Sequence[str], directory: Path = Path()) -> Sources:
+    """Read the sources of a command that runs in a directory. Without a script, they are those of the directory."""
+    script = next((directory / one for one in words if one.endswith(".py") and os.path.isfile(directory / one)), None)
+    root = directory if script is None else script.parent
+    digest, imported = hashlib.sha256(), set[str]()
+    for path in dict.fromkeys([*([script] if script else []), *islice(_python_files(root), _MOST_FILES)]):
+        try:
+            text = path.read_bytes()
+        except OSError:
+            continue
+        digest.update(b"%s\0%s\0" % (os.fsencode(path.relative_to(root)), text))
+        imported.update(name.decode() + "." for name in _IMPORT.findall(text))
+    libraries = [
+        name
+        for name in _LIBRARIES
+        if any(one.startswith(f"{name}.") for one in imported) and not _is_hidden(name.partition(".")[0], root)
+    ]
+    return Sources(digest.hexdigest()[:16], tuple(libraries))
+
+
+def _python_files(root: Path) -> Iterator[Path]:
+    for folder, folders, names in islice(os.walk(root), _MOST_FOLDERS):
+        is_environment = "pyvenv.cfg" in names
+        folders[:] = sorted(one for one in folders if not (is_environment or one[0] == "." or one in _NOT_SOURCES))
+        yield from (path for name in sorted(names) if name.endswith(".py") and (path := Path(folder, name)).is_file())
+
+
+def _is_hidden(package: str, root: Path) -> bool:
+    """Whether the application has its own copy of a library."""
+    return (root / package).exists() or (root / f"{package}.py").exists()

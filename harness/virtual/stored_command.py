@@ -1,0 +1,123 @@
+"""`command.json` of a stored run: what `replay` needs to run the application again.
+
+A stored run may come from anybody, and its command may do anything. So the file is signed with a key that only this
+user has, and the command of a file without that signature runs only if the user asks for it.
+"""
+
+import base64
+import contextlib
+import hmac
+import json
+import os
+import re
+import secrets
+import tempfile
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from fencepost.harness.application.output_tail import without_secrets
+from fencepost.harness.application.plan import Run
+from fencepost.harness.application.scenarios import Occurrence
+from fencepost.harness.virtual.preparation import Prepared
+from fencepost.harness.wire.codec.batches import ClientRecord
+from fencepost.harness.wire.spec import Topic
+from fencepost.histories.errors import InputError
+from fencepost.histories.store import COMMAND, read_json
+
+_FORMAT = 1
+_KEY_BYTES = 32
+_SECRET_OPTION = re.compile(r"(?:^|\s)--?[\w-]*(?:password|passwd|secret|token|api-?key)[\w-]*(?:\s|$)", re.IGNORECASE)
+
+
+class StoredCommand(NamedTuple):
+    """arguments: those of `fencepost`. directory: where it was started. sources: the digest of the application's."""
+
+    arguments: list[str]
+    directory: str
+    sources: str
+    run: Run
+    prepared: Prepared | None
+
+
+def may_store(arguments: list[str]) -> bool:
+    """Return whether the command line has nothing that looks like a password or a token."""
+    return not any(without_secrets(word) != word or _SECRET_OPTION.search(word) for word in arguments)
+
+
+def write_command(command: StoredCommand, path: Path) -> None:
+    """Write the file. Raises OSError."""
+    run, prepared = command.run, command.prepared
+    content = {
+        "format": _FORMAT,
+        **{name: getattr(command, name) for name in ("arguments", "directory", "sources")},
+        **{name: getattr(run, name) for name in ("name", "seed", "faults", "instances", "baseline")},
+        "topics": prepared
+        and [[one.name, one.partitions, one.replication_factor, one.configs] for one in prepared.topics],
+        "records": prepared and prepared.records,
+    }
+    content = json.loads(json.dumps(content, default=lambda data: base64.b64encode(data).decode()))
+    path.write_text(json.dumps({"signature": _signature(content, _key(creates=True)), **content}) + "\n")
+
+
+def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
+    """Return a run's command and whether this user has stored it, or None if it has none. Raises InputError."""
+    if not (path := run_directory / COMMAND).is_file():
+        return None
+    data = read_json(path)
+    try:
+        signature = data.pop("signature")
+        if data["format"] != _FORMAT:
+            raise InputError(f"{path}: format {data['format']!r:.20} cannot be read; this Fencepost reads {_FORMAT}")
+        command = _command_of(data)
+    except (AttributeError, KeyError, TypeError, ValueError):
+        raise InputError(f"{path}: the stored command is damaged; delete this file to replay without it") from None
+    own = _signature(data, _key(creates=False))
+    return command, own is not None and signature == own
+
+
+def _command_of(data: dict[str, Any]) -> StoredCommand:
+    """Raises one of several errors if the data is not what `write_command` writes."""
+    texts = [*data["arguments"], data["arguments"][:1] and data["directory"], data["sources"], data["name"]]
+    if any(type(one) is not str for one in texts) or not re.fullmatch(r"[^/\\]+", data["name"]):
+        raise TypeError
+    baseline = data["baseline"] and {
+        topic: [(_bytes(key), _bytes(value)) for key, value in records] for topic, records in data["baseline"].items()
+    }
+    faults = [Occurrence(*one) if isinstance(one, list) else one for one in data["faults"]]
+    run = Run(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
+    prepared = None
+    if data["topics"] is not None:
+        records = [(topic, int(index), [_record(*one) for one in share]) for topic, index, share in data["records"]]
+        prepared = Prepared([Topic(*one) for one in data["topics"]], records)
+    return StoredCommand(list(data["arguments"]), data["directory"], data["sources"], run, prepared)
+
+
+def _record(offset_delta: int, timestamp_ms: int, key: str | None, value: str | None, headers: Any) -> ClientRecord:
+    pairs = tuple((base64.b64decode(name), _bytes(content)) for name, content in headers)
+    return ClientRecord(int(offset_delta), int(timestamp_ms), _bytes(key), _bytes(value), pairs)
+
+
+def _bytes(text: str | None) -> bytes | None:
+    return None if text is None else base64.b64decode(text)
+
+
+def _signature(content: dict[str, Any], key: bytes | None) -> str | None:
+    return (key and hmac.new(key, json.dumps(content).encode(), "sha256").hexdigest()) or None
+
+
+def _key(creates: bool) -> bytes | None:
+    """Return this user's key, or None if there is none and none can be made."""
+    with contextlib.suppress(OSError, RuntimeError):
+        state = os.environ.get("XDG_STATE_HOME", "")
+        path = Path(state if os.path.isabs(state) else Path.home() / ".local/state", "fencepost", "replay-key")
+        if creates and not path.exists():
+            path.parent.mkdir(0o700, parents=True, exist_ok=True)
+            # Several processes may get here at once. The first link wins.
+            with (
+                tempfile.NamedTemporaryFile(dir=path.parent, buffering=0) as file,
+                contextlib.suppress(FileExistsError),
+            ):
+                file.write(secrets.token_bytes(_KEY_BYTES))
+                os.link(file.name, path)
+        return key if len(key := path.read_bytes()) == _KEY_BYTES else None
+    return None

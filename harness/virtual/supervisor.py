@@ -1,0 +1,191 @@
+"""Looks after the instances of an application in virtual time. What a fault does to them is as in real time."""
+
+import subprocess
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+
+from fencepost.harness.application.instances import Command, Instance, Supervisor
+from fencepost.harness.application.output_tail import LINES, MAX_LINE_BYTES, STDERR, STDOUT, last_lines, show
+from fencepost.harness.runs.output_lines import MOST_LINES, Line
+from fencepost.harness.virtual.guest import channel
+from fencepost.harness.virtual.launch import Launch, why_not_python
+from fencepost.harness.virtual.process import Process
+from fencepost.harness.virtual.server import Guest, VirtualServer
+from fencepost.histories.event import Event
+
+
+@dataclass(slots=True)
+class Observed:
+    """What the processes of a run have done, beside their requests.
+
+    unsupported: the message about what cannot be simulated. shared_files: those written outside the run's directory.
+    results: the pickles of what a test's coroutine has returned or raised, by instance.
+    """
+
+    lines: deque[Line] = field(default_factory=lambda: deque(maxlen=MOST_LINES))
+    unsupported: str | None = None
+    shared_files: list[str] = field(default_factory=list)
+    results: dict[int, bytes] = field(default_factory=dict)
+    has_debugged: bool = False
+
+
+class LeftDebugger(Exception):
+    """The user has typed `quit`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Launcher:
+    """launch: returns what starts a command. debug_us: from when each instance stops in the debugger, or None."""
+
+    launch: Callable[[Sequence[str]], Launch]
+    debug_us: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class _Supervised:
+    """Waiting for it lets virtual time pass."""
+
+    server: VirtualServer
+    guest: Guest
+
+    @property
+    def pid(self) -> int:
+        return self.guest.process.pid
+
+    def poll(self) -> int | None:
+        return self.guest.process.returncode
+
+    def wait(self, timeout: float | None = None) -> int:
+        self.server.sleep(timeout or 0, until=lambda: self.poll() is not None)
+        if (code := self.poll()) is None:
+            raise subprocess.TimeoutExpired("the application", timeout or 0)
+        return code
+
+
+class VirtualSupervisor(Supervisor):
+    """observed: is filled while they run."""
+
+    starved_share = 0.0
+
+    def __init__(
+        self,
+        server: VirtualServer,
+        command: Command,
+        number: int,
+        variables: Mapping[str, str],
+        launcher: Launcher,
+        observed: Observed,
+    ) -> None:
+        super().__init__(server, command, number, variables)
+        self._virtual, self._launcher, self._observed = server, launcher, observed
+        self._processes: list[Process] = []
+        #: The start of a line, by process and stream.
+        self._unfinished: dict[tuple[int, int, int], bytes] = {}
+        #: The instance and the lines that the command's listener has yet to get. It may not act during a step.
+        self._unheard: deque[tuple[int, list[bytes]]] = deque()
+        self._debugged: set[int] = set()
+
+    @property
+    def output(self) -> list[str]:
+        return [line.text for line in self._observed.lines][-LINES:]
+
+    def start(self) -> None:
+        words = self._command.words
+        if isinstance(words, Sequence) and (what := why_not_python(words)):
+            self._refuse(what)
+        for instance in self._instances.values() if not self.has_ended else ():
+            self._look_after(instance)
+        self._virtual.watchers.append(self._watch)
+        if self._launcher.debug_us is not None:
+            delay_us = max(0, self._launcher.debug_us - self._virtual.now_us)
+            self._virtual.execution.cluster.schedule(delay_us, self._virtual.disturb)
+
+    def wait(self, limit_s: float) -> bool:
+        self._virtual.sleep(limit_s, until=lambda: self.has_ended)
+        return self.has_ended
+
+    def close(self) -> None:
+        self._is_closing = True
+        try:
+            self._end_processes()
+        finally:
+            self.kill()
+
+    def kill(self) -> None:
+        """End all processes at once."""
+        for process in self._processes:
+            process.kill()
+        for key in [key for key in self._unfinished if self._command.listener is None or key[2] != STDOUT]:
+            self._on_output(*key, b"\n")
+
+    def _on_event(self, event: Event) -> None:
+        super()._on_event(event)
+        if event.node in self._instances:
+            self._virtual.disturb()
+
+    def _read_last_lines(self, instance: Instance | None = None) -> None:
+        while self._command.listener is not None and self._unheard:
+            self._command.listener(*self._unheard.popleft())
+
+    def _watch(self) -> None:
+        self._read_last_lines()
+        if not (self._is_closing or self.has_ended):
+            self._look()
+        debug_us = self._launcher.debug_us
+        for instance in self._instances.values() if debug_us is not None and debug_us <= self._virtual.now_us else ():
+            if isinstance(instance.process, _Supervised) and instance.number not in self._debugged:
+                self._debugged.add(instance.number)
+                # It is not woken up for this, which would change the run.
+                instance.process.guest.notes.append((channel.DEBUG, f"instance {instance.number}"))
+
+    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> _Supervised:
+        on_output = partial(self._on_output, instance.number, instance.starts)
+        process = Process(self._launcher.launch(words), variables, on_output, self._launcher.debug_us is None)
+        self._processes.append(process)
+        guest = self._virtual.add(process, instance.number, instance.starts, partial(self._on_message, instance.number))
+        return _Supervised(self._virtual, guest)
+
+    def _signal(self, instance: Instance, *numbers: int) -> None:
+        for number in numbers:
+            if isinstance(instance.process, _Supervised):
+                self._virtual.signal(instance.process.guest, number)
+
+    def _on_processes_changed(self) -> None:
+        self._processes = [process for process in self._processes if process.returncode is None]
+
+    def _on_message(self, instance: int, message: channel.Message) -> None:
+        match message:
+            case (channel.UNSUPPORTED, what):
+                self._refuse(what)
+            case (channel.SHARED_FILE, path):
+                self._observed.shared_files.append(path)
+            case (channel.RESULT, result):
+                self._observed.results[instance] = result
+            case (channel.STOPPED,):
+                self._observed.has_debugged = True
+            case (channel.QUIT,):
+                raise LeftDebugger
+
+    def _refuse(self, what: str) -> None:
+        """This ends the run, whatever `--restarts` allows, and also if a fault has asked the process to end."""
+        if self._observed.unsupported is None:
+            self._observed.unsupported = f"virtual time cannot simulate {what}; run the application in real time"
+            self.failures.append(self._observed.unsupported)
+        self.has_ended = True
+        self.kill()
+
+    def _on_output(self, instance: int, start: int, stream: int, data: bytes) -> None:
+        text = self._unfinished.pop((instance, start, stream), b"") + data
+        end = text.rfind(b"\n") + 1 or (len(text) if len(text) > MAX_LINE_BYTES else 0)
+        if end < len(text):
+            self._unfinished[instance, start, stream] = text[end:]
+        if stream == STDOUT and self._command.listener is not None:
+            self._unheard.extend([(instance, text[:end].splitlines())] if end else [])
+            self._virtual.disturb()
+            return
+        for line in text[:end].decode(errors="replace").splitlines()[-MOST_LINES:]:
+            self._observed.lines.extend(Line(self._virtual.now_us, instance, one) for one in last_lines(line))
+        if end and self._command.output is not None:
+            show(text[:end], self._command.output if stream == STDOUT else STDERR, self._command.guard)

@@ -1,0 +1,34 @@
+"""Runs a few lines of Python in virtual time, against one broker and without a verdict."""
+
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+
+from fencepost.harness.application.instances import Command
+from fencepost.harness.virtual.cluster import VirtualCluster
+from fencepost.harness.virtual.launch import launch_command
+from fencepost.harness.virtual.supervisor import Launcher
+
+#: One line, so that a program's own lines begin with line 2.
+PRELUDE = "import asyncio, os, signal, socket, sys, time; SERVERS = os.environ['KAFKA_BOOTSTRAP_SERVERS']\n"
+
+
+@contextmanager
+def started(folder: Path, source: str, *faults: object, words: tuple[str, ...] = (), **arguments: object) -> Iterator:
+    """Yield the cluster and the supervisor of the program `app.py`. words: its command, if Python alone is not."""
+    (script := folder / "app.py").write_text(PRELUDE + source.removeprefix("\n"))
+    launcher = Launcher(lambda words: partial(launch_command, words, ()))
+    with VirtualCluster(launcher, **{"brokers": 1, "controllers": 1, "directory": folder, **arguments}) as cluster:
+        cluster.inject(*faults)
+        yield cluster, cluster.supervise(Command(words or (sys.executable, str(script)), None))
+
+
+def printed(folder: Path, source: str, *faults: object, for_s: float = 60, **arguments: object) -> list[str]:
+    """Return the lines that a program prints, which must not fail. It gets SIGTERM after this virtual time."""
+    with started(folder, source, *faults, **arguments) as (cluster, supervisor):
+        supervisor.wait(for_s)
+    lines = [line.text for line in cluster.observed.lines]
+    assert not cluster.course.failures, (cluster.course.failures, lines)
+    return lines
