@@ -434,15 +434,15 @@ class LiveCluster:
         return self.last_result
 
     def result_so_far(self) -> ApplicationResult:
-        """Check a replay of the run as if it ended now. The cluster goes on. Raises InputError if it has stopped.
+        """Check a replay of the run in which the application is stopped now. Raises InputError if it has stopped.
 
         The checking commands and the comparison with a baseline need the real end, so it is never valid with those.
         """
         self._require_running("it has no verdict so far")
         with self.server.locked() as running:
             recording, context = running.recording, running.context
-            course = copy.deepcopy(replace(self.course, input_ids=None, baseline=None))
-            course.ended_us, course.was_stopped = running.cluster.now_us, course.must_catch_up or course.is_service
+            course = copy.deepcopy(replace(self.course, input_ids=None, baseline=None, must_catch_up=False))
+            course.ended_us, course.was_stopped = running.cluster.now_us, True
             self._note_requests(course, running)
             course.gaps += self._wire_gaps(course)
             at_sockets = context.gaps.copy(), context.refused.copy(), context.shut_out.copy()

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
-from wire_messages import batch, request_frame, response_data
+from wire_messages import batch, record, request_frame, response_data
 
 from fencepost.harness.application import live_cluster as live_clusters
 from fencepost.harness.application.control_port import MAX_BODY_BYTES
@@ -104,6 +104,17 @@ def test_the_verdict_so_far_follows_the_run_and_leaves_it_alone(cluster: LiveClu
     data = ask(url, "GET", "/verdict")[1]
     assert (data["verdict"], [one["rule"] for one in data["violations"]]) == ("invalid", ["NoLostWrite"])
     assert [one["rule"] for one in cluster.result().data["violations"]] == ["NoLostWrite"]
+
+
+def test_an_input_that_is_still_in_work_is_not_skipped_so_far() -> None:
+    with LiveCluster(["orders", "invoices"], brokers=1, pipelines=["orders:invoices"]) as cluster:
+        cluster.produce_many("orders", {"slow": "1", "fast": "2"})
+        wanted = [{"topic": "orders", "partitions": [{"partition": 0, "partition_max_bytes": 1000}]}]
+        kafka(cluster, 1, "fetch", 11, replica_id=-1, topics=wanted)
+        data = [{"name": "invoices", "partition_data": [{"index": 0, "records": batch(records=record(key=b"fast"))}]}]
+        kafka(cluster, 1, "produce", 9, acks=-1, topic_data=data)
+        assert not ask(cluster.control_url, "GET", "/verdict")[1]["violations"]
+    assert [one["rule"] for one in cluster.result().data["violations"]] == ["NoSkippedInput"]
 
 
 def test_no_verdict_so_far_is_valid_before_the_users_own_check() -> None:
