@@ -163,7 +163,9 @@ class LiveCluster:
             opened.callback(self._control.close)
             self._closing = opened.pop_all()
         self.server.authority = self.security.authority
-        self.variables |= {**self.security.variables, "FENCEPOST_CONTROL_URL": self.control_url}
+        self.variables |= self.security.variables
+        if self.server.is_real_time:
+            self.variables["FENCEPOST_CONTROL_URL"] = self.control_url
         self.store, self.keeps_records = Path(store), records
         #: The caller's reasons why the run cannot be valid.
         self.gaps: list[str] = []
