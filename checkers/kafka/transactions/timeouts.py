@@ -169,8 +169,8 @@ class TransactionTimeouts(AfterFaults):
         timeout_us, interval_us = state.event.timeout_us, self._timing.get(CLEANUP_INTERVAL, 0)
         expiry_us = first.event.time_us + timeout_us + self.state.faults.clock_error_us
         since_us = max(expiry_us, state.replicated.time_us, *self._changes_us.get(state.partition.key, ()))
-        since_us = self.state.faults.ready_since(Needs((event.node,), not_before_us=since_us))
-        if event.time_us > since_us + interval_us + _MARGIN_US:
+        due_us = self.state.faults.ready_since(Needs((event.node,), not_before_us=since_us)) + interval_us + _MARGIN_US
+        if event.time_us > due_us and event.time_us > self._had_id_since_us(event) + interval_us + _MARGIN_US:
             message = (
                 f"The transaction of {event.key} began at {seconds(first.event.time_us)} with a timeout of "
                 f"{seconds(timeout_us)}, but was still open at {seconds(event.time_us)}. Broker {event.node} was "
@@ -178,6 +178,18 @@ class TransactionTimeouts(AfterFaults):
             )
             cause = self.cause_in((), [event.key], first.event)
             self.report(HANGING, message, event, (first.event.index,), cause=cause)
+
+    def _had_id_since_us(self, event: ev.TxnStateWritten) -> int:
+        """Return when the broker got the block of the producer id that this write has taken, or 0 if it took none.
+
+        An abort in the last epoch needs a new id, and so waits while the controller cannot be reached (KIP-890).
+        """
+        promises = self.state.timeline.earlier(event.index, ev.Promise, node=event.node)
+        of_ids = (promise for promise in promises if promise.what in ("producer id", "producer id block"))
+        taken = next(of_ids, None)
+        if taken is None or (taken.what, taken.time_us) != ("producer id", event.time_us):
+            return 0
+        return next((promise.time_us for promise in of_ids if promise.what == "producer id block"), 0)
 
     def _is_in_memory(self, state: State) -> bool:
         """Whether the state's append cannot have failed. A failed one stays in the log, but not in memory."""

@@ -9,6 +9,7 @@ from partition_history import KEY, PartitionHistory
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers
 from fencepost.checkers.suite.registry import RULES
 from fencepost.harness.runs.run import run
@@ -163,6 +164,7 @@ REPORTED = {
     "ConsumerProgress",
     "ProducerProgress",
     "VerifySucceeds",
+    *(rule.name for rule in GUARANTEES),
 }
 
 
