@@ -205,6 +205,10 @@ class Gateway:
             self.refused[str(error)] += 1
             self._close(connection)
             return
+        except Exception as error:  # a handler has given a value that its field cannot hold
+            self._context.note_gap(response.request.failure(error))
+            self._close(connection)
+            return
         for observer in self.observers:
             observer.on_response(response)
         if self.output is not None:

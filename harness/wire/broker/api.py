@@ -129,6 +129,13 @@ class RequestFrame:
         """Whether Fencepost has sent it for a test, so that it is not the application's."""
         return self.header.client_id == OWN_CLIENT_ID
 
+    def failure(self, error: Exception) -> str:
+        """Return the gap for a mistake of Fencepost's in answering it."""
+        return (
+            f"the simulated broker failed to handle {type(self).__name__} version {self.header.version}: "
+            f"{type(error).__name__}: {error!s:.200}"
+        )
+
 
 @dataclass(slots=True, eq=False)
 class ResponseFrame:

@@ -99,10 +99,7 @@ class Call:
         try:
             step(self, *args)
         except Exception as error:
-            self.context.note_gap(
-                f"the simulated broker failed to handle {type(self.frame).__name__} version {self.version}: "
-                f"{type(error).__name__}: {error!s:.200}"
-            )
+            self.context.note_gap(self.frame.failure(error))
             self.hang_up()
 
     def report(self, name: str, subjects: Iterable[str]) -> None:

@@ -329,6 +329,17 @@ def test_an_exception_in_a_handler_closes_one_connection_and_is_a_gap(monkeypatc
     assert "failed to handle ProduceRequest version 11: TypeError" in cluster.execution.context.gaps[0]
 
 
+@pytest.mark.parametrize("wrong", [{"throttle_time": "1"}, {"throttle_time": 1 << 40}, {"responses": [{"name": 7}]}])
+def test_a_response_that_cannot_be_encoded_closes_one_connection_and_is_a_gap(
+    monkeypatch: pytest.MonkeyPatch, wrong: dict[str, Any]
+) -> None:
+    cluster = cluster_with()
+    monkeypatch.setattr("fencepost.harness.wire.requests.produce._respond", lambda call, *_: call.respond(**wrong))
+    assert produce(cluster.connect(), batch()) is None
+    assert cluster.connect().ask("api_versions", 0)
+    assert "failed to handle ProduceRequest version 11" in cluster.execution.context.gaps[0]
+
+
 @pytest.mark.parametrize(("seed", "mode"), [(1, "kraft"), (2, "kraft"), (1, "zk")])
 def test_all_coordinators_have_loaded_when_the_cluster_is_ready(seed: int, mode: str) -> None:
     events = WireExecution(wire_spec(seed, mode=mode)).recorder.events
