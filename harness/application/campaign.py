@@ -5,7 +5,6 @@ import json
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
 
 from fencepost.harness.application.generated_faults import application_kinds, generate_faults
 from fencepost.harness.application.plan import Plan, Run
@@ -115,7 +114,7 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
 def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
     data, about = result.data, result.data["application"]
     reasons = [without_checker(gap) for gap in result.run.evidence.reasons]
-    extra: dict[str, Any] = {name: about[name] for name in ("checked", "not_checked", "acknowledged", "faults")}
+    extra = {name: about[name] for name in ("checked", "not_checked", "acknowledged", "faults", "refusals")}
     return SeedOutcome(
         run.seed,
         result.verdict,

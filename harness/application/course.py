@@ -38,6 +38,8 @@ class Course:
     recover_within_us: int | None = None
     #: The groups that are known to commit offsets, even if a fault keeps them from their first.
     committing: list[str] = field(default_factory=list)
+    #: The topics of `--feed`, which it must read.
+    fed: list[str] = field(default_factory=list)
 
     #: Each scenario, with the indexes of its faults.
     scenarios: list[tuple[str, range]] = field(default_factory=list)
@@ -101,6 +103,7 @@ def running_facts(execution: WireExecution, course: Course, healed_us: list[int]
         "must_catch_up": course.must_catch_up,
         "is_service": course.is_service,
         "committing": course.committing or None,
+        "fed": course.fed or None,
         "recover_within_us": course.recover_within_us,
     }
 

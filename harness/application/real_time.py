@@ -59,7 +59,8 @@ def _shown(command: Command, run: Run, watch: ProgressListener) -> Command:
 
 def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: ProgressListener) -> None:
     cluster.course.must_catch_up, cluster.course.committing = plan.until_caught_up, list(run.committing)
-    cluster.course.is_service = plan.duration_us is not None and not plan.feeds
+    cluster.course.is_service = plan.duration_us is not None or bool(plan.feeds)
+    cluster.course.fed = list(dict.fromkeys(feed.topic for feed in plan.feeds))
     watch.begin("running")
     progress = ProgressWatch(cluster.server, cluster.course)
     supervisor = cluster.supervise(_shown(plan.command, run, watch))
@@ -80,6 +81,9 @@ def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: Progress
         feed_us = plan.duration_us or FEED_US
         with Feeder(cluster.server, plan.feeds, feed_us) as feeder:
             is_over = wait(lambda _: feeder.is_done, feed_us + plan.timeout_us)
+            if supervisor.has_ended and not (feeder.is_done or supervisor.failures):
+                why = "the command ended while --feed was still writing; it must run until it is stopped"
+                cluster.course.gaps.append(Gap(GapKind.UNFINISHED, why))
         cluster.note_failures(filter(None, [feeder.failure]))
         is_over = is_over and (feeder.failure is not None or wait(lambda status: status.is_caught_up, plan.timeout_us))
     else:

@@ -185,6 +185,9 @@ class Application(Guarantees):
                 "input, give it a --duration instead of --until-caught-up",
                 GapKind.UNFINISHED,
             )
+        read = {each.topic for each in self.reader.finish() if each.reads}
+        if (unread := [topic for topic in self._facts.fed if topic not in read]) and not self._facts.has_failed:
+            self.gap(f"the application never read {', '.join(unread)}; give --feed a topic that it consumes")
         self.notes += progress.notes
         inputs = {topic for sources, _ in self._facts.topics for topic in sources}
         for standing in progress.unseen:

@@ -23,7 +23,7 @@ class Facts:
     baseline: topic -> the [key, value] pairs of a run without faults. verified: the exit code of `--verify`.
     is_assertion: `verified` stands for an assertion of a test.
     doubt: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
-    committing: the groups that commit offsets in a run without faults.
+    committing: the groups that commit offsets in a run without faults. fed: the topics of `--feed`.
     """
 
     pipelines: Sequence[Sequence[str]] = ()
@@ -49,6 +49,7 @@ class Facts:
     is_assertion: bool = False
     doubt: str | None = None
     committing: Sequence[str] = ()
+    fed: Sequence[str] = ()
 
     @classmethod
     def of(cls, header: Mapping[str, Any]) -> Self:

@@ -61,14 +61,17 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
         spec, options["runs"], options, subject=ApplicationSubject(plan, series.reference, schedules)
     )
     done, page = run_with_progress(config, options["junit"], options), None if options["as_json"] else Printer()
+    refusals = _refusals(done, reference.result)
     if page is not None:
-        _print_campaign(page, done, reference.result, notes, report)
+        _print_campaign(page, done, reference.result, notes, refusals, report)
     reduced: dict[str, Reduced] = {}
     if done.count("invalid") and not done.interrupted:
         with Progress() as watch:
             reduced = reduce_failures(done, options["budget"] / 1_000_000, options["shrinks"], watch)
     if page is None:
-        output.print_json({**_data(done, reduced, notes), **((report and report(done, None)) or {})})
+        output.print_json(
+            {**_data(done, reduced, [*notes, *refusals.values()]), **((report and report(done, None)) or {})}
+        )
     else:
         _print_end(page, done, reduced)
     output.warn_unstored(done.unstored)
@@ -119,11 +122,25 @@ def _never_valid(plan: Plan, reference: Outcome) -> Outcome:
     return reference
 
 
+def _refusals(campaign: Campaign, reference: ApplicationResult) -> dict[str, str]:
+    """Return a note for each reason why any run's cluster closed a connection, such as an unsupported request."""
+    runs = Counter(line for outcome in campaign.all_outcomes() for line in outcome.extra.get("refusals", ()))
+    where = dict.fromkeys(reference.data["application"]["refusals"], "the run without faults")
+    where |= {line: f"{number} of {count(campaign.done, 'run')}" for line, number in runs.items()}
+    return {line: f"in {words}: {line}" for line, words in where.items()}
+
+
 def _print_campaign(
-    page: Printer, campaign: Campaign, reference: ApplicationResult, notes: Sequence[str], report: Report | None
+    page: Printer,
+    campaign: Campaign,
+    reference: ApplicationResult,
+    notes: Sequence[str],
+    refusals: Mapping[str, str],
+    report: Report | None,
 ) -> None:
     campaign_output.print_verdict(page, campaign)
-    page.listed("note", [*notes, *(f"in every run: {note}" for note in campaign.common_notes)], 2)
+    common = [f"in every run: {note}" for note in campaign.common_notes if note not in refusals]
+    page.listed("note", [*notes, *refusals.values(), *common], 2)
     campaign_output.print_failures(page, campaign)
     campaign_output.print_unknown(page, campaign)
     page.line()

@@ -96,6 +96,30 @@ def test_each_run_has_a_directory_and_hits_another_occurrence(fencepost: Command
     assert (len(set(directories)), any(map(os.path.exists, directories))) == (3, False)
 
 
+@pytest.mark.soak
+def test_a_campaign_names_an_unsupported_request_of_any_run(fencepost: Command) -> None:
+    """The run without faults sends API 900, the first seed 901, and the second seed none."""
+    asks = """
+import socket, struct
+with open("runs", "a") as runs:
+    key = 900 + runs.tell()
+    runs.write("x")
+host, port = base["bootstrap.servers"].split(",")[0].split(":")
+with socket.create_connection((host, int(port))) as connection:
+    if key < 902:
+        connection.sendall(struct.pack(">ihhih", 10, key, 0, 1, 0))
+        connection.recv(1)
+"""
+    _, data = executed(fencepost, "--runs", 2, "--faults", "reset", *program(asks + PRODUCER, "true"))
+    notes = [(note.partition(":")[0], note.partition("(API ")[2][:3]) for note in data["notes"]]
+    assert notes == [("in the run without faults", "900"), ("in 1 of 2 runs", "901")]
+
+
+def test_a_command_that_ends_before_its_feed_is_unknown(fencepost: Command) -> None:
+    code, data = executed(fencepost, "--feed", "orders:5/s", *program(STUCK.replace("time.sleep(600)", "")))
+    assert (code, "ended while --feed was still writing" in str(data["gaps"])) == (2, True)
+
+
 def test_a_campaign_ends_if_the_run_without_faults_fails(fencepost: Command) -> None:
     code, out, _ = fencepost("exec", "--runs", 50, "sh", "-c", "exit 3")
     assert (code, out.splitlines()[0]) == (2, "without faults")

@@ -148,3 +148,9 @@ def test_a_consumer_that_rejoins_has_no_partitions_yet() -> None:
     assert is_assigned(consumer())
     assert not is_assigned(consumer().kill())
     assert not is_assigned(consumer().kill().ask("app-join", "g", topics=["in"]))
+
+
+@pytest.mark.parametrize(("fed", "verdict"), [(["in"], "valid"), (["in", "other"], "unknown")])
+def test_each_fed_topic_must_be_read(fed: list[str], verdict: str) -> None:
+    result = consumer().commit(6).check(pipelines=[], fed=fed, **SERVICE)
+    assert (result.verdict, "never read other" in str(result.gaps)) == (verdict, verdict == "unknown")
