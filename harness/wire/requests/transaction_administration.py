@@ -1,7 +1,5 @@
 """DescribeProducers (61), DescribeTransactions (65) and ListTransactions (66), from the broker's memory (KIP-664)."""
 
-import re
-
 from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.partitions import Named, by_topic, lookup_error
@@ -10,7 +8,7 @@ from fencepost.harness.wire.codec.writer import Values
 from fencepost.model.broker.transactions import state
 from fencepost.model.broker.transactions.apis import TRANSACTIONAL_ID
 from fencepost.model.controller.configuration_control import is_legal_topic_name
-from fencepost.model.protocol import errors
+from fencepost.model.protocol import errors, patterns
 
 _STATES = (state.EMPTY, state.ONGOING, *state.PREPARED, *state.COMPLETED, state.DEAD, "PrepareEpochFence")
 
@@ -77,9 +75,7 @@ def handle_list(call: Call) -> None:
     if coordinator.is_loading:
         call.respond(error_code=errors.COORDINATOR_LOAD_IN_PROGRESS)
         return
-    try:
-        pattern = re.compile(request.get("transactional_id_pattern") or "(?s).*")
-    except (re.error, RecursionError, OverflowError):
+    if not patterns.is_valid(pattern := request.get("transactional_id_pattern") or ""):
         call.respond(error_code=errors.INVALID_REGULAR_EXPRESSION)
         return
     min_duration_us = request.get("duration_filter", -1) * 1000
@@ -89,7 +85,7 @@ def handle_list(call: Call) -> None:
         if value.state in (request.state_filters or _STATES)
         and value.producer_id in (request.producer_id_filters or (value.producer_id,))
         and (min_duration_us < 0 or value.start_us < 0 or call.node.wall_us - value.start_us > min_duration_us)
-        and pattern.fullmatch(name)
+        and (not pattern or patterns.matches(pattern, name))
         and call.may("DESCRIBE", TRANSACTIONAL_ID, name)
     ]
     unknown = [name for name in request.state_filters if name not in _STATES]

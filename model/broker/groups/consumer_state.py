@@ -3,12 +3,12 @@
 Only the replay of a record changes the tables (`ConsumerGroupStore`).
 """
 
-import re
 from collections.abc import Iterable
 from typing import Any
 
 from fencepost.model.broker.groups import consumer_records as records
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import patterns
 from fencepost.model.protocol.consumer_group import TopicIdPartition
 
 #: A new group has this epoch, so that no member has the epoch of a join.
@@ -17,7 +17,7 @@ _NEW_GROUP, _NO_TARGET = records.GroupEpoch(1), records.TargetEpoch(1)
 
 def subscribed_topics(member: records.MemberMetadata, existing: Iterable[str]) -> list[str]:
     """Return the topics that a member names, and the `existing` ones that its regular expression matches."""
-    matches = [name for name in existing if re.fullmatch(member.regex, name)] if member.regex else ()
+    matches = [name for name in existing if patterns.matches(member.regex, name)] if member.regex else ()
     return list(dict.fromkeys((*member.topics, *matches)))
 
 

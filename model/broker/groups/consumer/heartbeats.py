@@ -4,10 +4,8 @@ A response waits until the log is committed up to the request's records, so ever
 failover. A join creates the group, or upgrades a classic one.
 
 Not modelled: settings of single groups, and the background thread for regular expressions. These are matched at once,
-with Python's syntax and without authorisation.
+without authorisation.
 """
-
-import re
 
 from fencepost.model.broker.groups.classic_state import EMPTY, STABLE, Group
 from fencepost.model.broker.groups.consumer.conversion import upgraded_rows
@@ -26,7 +24,7 @@ from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.broker.groups.records import GroupKey
 from fencepost.model.kernel.connection import Reply
-from fencepost.model.protocol import errors
+from fencepost.model.protocol import errors, patterns
 from fencepost.model.protocol.consumer_group import (
     JOIN_EPOCH,
     STATIC_LEAVE_EPOCH,
@@ -57,11 +55,7 @@ class ConsumerHeartbeats(ConsumerMembership):
             return errors.INVALID_REQUEST
         if request.assignor not in (None, *self._config.group_consumer_assignor_names):
             return errors.UNSUPPORTED_ASSIGNOR
-        try:
-            re.compile(request.regex or "")
-        except (re.error, OverflowError):
-            return errors.INVALID_REGULAR_EXPRESSION
-        return None
+        return None if patterns.is_valid(request.regex or "") else errors.INVALID_REGULAR_EXPRESSION
 
     def handle_heartbeat(self, shard: GroupPartition, request: ConsumerGroupHeartbeatRequest, reply: Reply) -> None:
         """Handle a request that `request_error` has accepted."""
