@@ -1,12 +1,15 @@
 """Passes on what an application prints, and keeps its last lines for the verdict."""
 
 import contextlib
+import html
+import json
 import os
 import re
 import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from urllib.parse import quote, quote_plus
 
 LINES, LINE_LENGTH = 10, 300
 STDOUT, STDERR = 1, 2
@@ -14,14 +17,16 @@ _READ_BYTES = 1 << 16
 #: A process that has escaped may keep a pipe open, so its end is awaited only for this long.
 _DRAIN_S, _DRAIN_LINES_S = 1, 10
 MAX_LINE_BYTES = 1 << 20
-#: What comes before a secret, and the secret: `password=x`, `"api_key": "x"`, `Bearer x` and `scheme://user:x@`.
+#: What comes before a secret, and the secret: `password=x`, `"api_key": "x"`, `Bearer x`, `scheme://user:x@`,
+#: and the URL of a control port.
 _SECRET = re.compile(
     r"""((?:password|passwd|secret|token|credential|(?:api|access|private)[._-]?key)[\w.-]*["']?\s*[=:]\s*"""
-    r"""|\bBearer\s+)(?:"[^"]*"?|'[^']*'?|\S+)|(://[^\s:/@]*:)\S+(?=@)""",
+    r"""|\bBearer\s+)(?:"[^"]*"?|'[^']*'?|\S+)|(://[^\s:/@]*:)\S+(?=@)"""
+    r"|(://127\.0\.0\.1:\d+/)[0-9a-f]{32}\b",
     re.IGNORECASE,
 )
 
-#: Those of the clusters that are running in this process.
+#: The `printed_forms` of those of the clusters that are running in this process.
 PASSWORDS: list[str] = []
 #: To hide a shorter one in all that is passed on would garble the output, and give the password away.
 _SHORTEST_HIDDEN = 4
@@ -40,7 +45,22 @@ def last_lines(text: str) -> list[str]:
 
 def without_secrets(text: str) -> str:
     """Return the text with stars for what looks like a password or a token."""
-    return _SECRET.sub(r"\1\2***", text)
+    return _SECRET.sub(r"\1\2\3***", text)
+
+
+def printed_forms(password: str) -> list[str]:
+    """Return how a password looks in a log: as it is, and escaped for Python, JSON, a shell, a URL or HTML."""
+    if len(password) < _SHORTEST_HIDDEN:
+        return []
+    in_json = [json.dumps(password, ensure_ascii=is_ascii)[1:-1] for is_ascii in (True, False)]
+    in_go = re.sub("[<>&]", lambda found: f"\\u{ord(found[0]):04x}", in_json[1])
+    # Python escapes a single quote only in a text that has a double one too.
+    in_python = [repr(password)[1:-1], repr(f'"{password}')[2:-1], repr(password.encode())[2:-1]]
+    in_shell = [password.replace("'", escaped) for escaped in ("'\"'\"'", r"'\''")]
+    in_web = [quote(password), quote(password, safe=""), quote_plus(password), html.escape(password)]
+    # Output is taken line by line.
+    lines = [line for line in map(str.strip, password.splitlines()) if len(line) >= _SHORTEST_HIDDEN]
+    return list(dict.fromkeys([password, *in_json, in_go, *in_python, *in_shell, *in_web, *lines]))
 
 
 def show(data: bytes, destination: int, guard: Guard) -> None:
@@ -79,7 +99,7 @@ class LinePipe:
 
 def _without_passwords(data: bytes) -> bytes:
     for password in sorted(PASSWORDS, key=len, reverse=True):
-        data = data.replace(password.encode(), b"***") if len(password) >= _SHORTEST_HIDDEN else data
+        data = data.replace(password.encode(), b"***")
     return data
 
 

@@ -2,10 +2,11 @@
 
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 
-from fencepost.harness.application.output_tail import PASSWORDS
+from fencepost.harness.application.output_tail import PASSWORDS, printed_forms
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.gateway import LOGIN_REQUESTS
 from fencepost.harness.wire.security.mechanisms import PLAIN
@@ -25,6 +26,21 @@ class Users:
 
     passwords: dict[str, str] = field(repr=False)
     names: tuple[str, ...]
+
+    def hidden_in(self, words: Sequence[str]) -> list[str]:
+        """Return a command line in which `--user` has only the name, and other words have stars for the passwords."""
+        names = {f"{name}:{password}": name for name, password in self.passwords.items()}
+        options = {f"--user={given}": f"--user={name}" for given, name in names.items()}
+        secrets = sorted(self.passwords.values(), key=len, reverse=True)
+        # A short password is hidden only as a whole word, or it would garble the line.
+        forms = [re.escape(form) for one in secrets for form in printed_forms(one)]
+        secret = re.compile("|".join([*forms, *(rf"(?<![\w-]){re.escape(one)}(?![\w-])" for one in secrets)]))
+        return [
+            names.get(word, word)
+            if before == "--user" and (word in names or word in self.names)
+            else options.get(word) or secret.sub("***", word)
+            for before, word in pairwise(["", *words])
+        ]
 
 
 #: `NAME:PASSWORD` or `NAME`, several of them, or a mapping from names to passwords.
@@ -52,6 +68,8 @@ def _pair(text: str) -> tuple[str, str]:
     if colon:
         return name, password
     for variable in (f"{PASSWORD_VARIABLE}_{re.sub('[^A-Z0-9]', '_', name.upper())}", PASSWORD_VARIABLE):
+        if os.environ.get(variable) == "":
+            raise InputError(f"--user: the variable {variable} is empty; set it to the password")
         if variable in os.environ:
             return name, os.environ[variable]
     # The text is not shown, because it could be a password with the wrong separator.
@@ -74,7 +92,7 @@ class Security:
         self.fields = {"security_protocol": self.protocol, **{name: str(path) for name, path in files.items()}}
         self.variables = {f"FENCEPOST_{name.upper()}": value for name, value in self.fields.items()}
         self._first_user = next(iter(users.passwords.items()), None)
-        self._passwords = list(users.passwords.values())
+        self._passwords = [form for password in users.passwords.values() for form in printed_forms(password)]
         PASSWORDS.extend(self._passwords)
 
     def client_properties(self) -> dict[str, str]:

@@ -294,8 +294,8 @@ def typed_command() -> str:
     """Return the current command as the user gave it, without the passwords of --user."""
     words, context = sys.argv[1:], click.get_current_context(silent=True)
     users = context and context.params.get(USER.name)
-    for name, password in sorted(users.passwords.items(), key=lambda user: -len(user[1])) if users else ():
-        words = [word.replace(f"{name}:{password}", name).replace(password, "***") for word in words]
+    if users:
+        words = users.hidden_in(words)
     return shlex.join(["fencepost", *words])
 
 

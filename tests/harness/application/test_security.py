@@ -4,6 +4,7 @@ import base64
 import contextlib
 import gzip
 import json
+import shlex
 import socket
 import ssl
 import sys
@@ -20,6 +21,7 @@ from wire_messages import request_frame, response_data
 
 from fencepost.harness.application import live_cluster as live_clusters
 from fencepost.harness.application.live_cluster import LiveCluster
+from fencepost.harness.application.output_tail import last_lines
 from fencepost.harness.application.security import read_users
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER
@@ -162,6 +164,29 @@ def test_passwords_can_come_from_the_environment(monkeypatch: pytest.MonkeyPatch
     users = read_users(["the-shop", "other", "third:a:b"])
     assert users.passwords == {"the-shop": "own", "other": "shared", "third": "a:b"}
     assert "shared" not in str(users)
+
+
+def test_an_empty_variable_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FENCEPOST_PASSWORD_SHOP", "")
+    with pytest.raises(InputError, match="FENCEPOST_PASSWORD_SHOP is empty"):
+        read_users("shop")
+
+
+def test_escaped_passwords_and_the_token_are_not_kept() -> None:
+    passwords = ["Kx9 \"a' \\ü&Kx9", "Kx9'sKx9", "Kx9Kx9\n"]
+    with LiveCluster(brokers=1, users=dict(zip("abc", passwords, strict=True))) as cluster:
+        for one in passwords:
+            for text in (one, repr([one]), repr(one + '"'), repr(one.encode()), json.dumps(one), shlex.quote(one)):
+                (line,) = last_lines(f"{text.splitlines()[0]} {quote(one)} stays")
+                assert "Kx9" not in line
+                assert line.endswith("*** stays")
+        assert last_lines(f"{cluster.control_url}/faults") == [f"{cluster.control_url[:-32]}***/faults"]
+
+
+def test_a_command_line_keeps_all_but_the_passwords() -> None:
+    line = "exec --user admin:admin --user=b:e -- app e --login=b:e {admin}"
+    hidden = read_users(["admin:admin", "b:e"]).hidden_in(line.split())
+    assert " ".join(hidden) == "exec --user admin --user=b -- app *** --login=b:*** {***}"
 
 
 @pytest.mark.parametrize(
