@@ -121,5 +121,4 @@ def _ids(text: str) -> list[str]:
 
 def _note_failure(course: Course, command: ShellCommand, why: str, output: str) -> None:
     said = "".join(f" (its last line: {line.strip()})" for line in last_lines(output)[-1:])
-    course.failures.append(f"{command.option}: the command {why}{said}")
-    course.gaps.append(Gap(GapKind.COMMAND_FAILED, course.failures[-1]))
+    course.note_failures([f"{command.option}: the command {why}{said}"])

@@ -7,21 +7,29 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import Any, Protocol
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.arguments import SYNTAX
 from fencepost.harness.application.cluster_status import brokers_of, groups_of, partitions_of
 from fencepost.harness.application.control_port import Routes
+from fencepost.harness.application.course import Course
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 
-_MOST_FAULTS = 100
+_MOST_FAULTS, _MOST_NOTES = 100, 5
 
 Locked = Callable[[], AbstractContextManager[WireExecution]]
 
 
+class SkippedFaultError(InputError):
+    """A fault is valid, and could not happen at the moment."""
+
+
 class Controlled(Protocol):
     """The members of `LiveCluster` that the port uses."""
+
+    course: Course
 
     @property
     def has_processes(self) -> bool: ...
@@ -36,13 +44,38 @@ class Controlled(Protocol):
 def routes_of(cluster: Controlled, locked: Locked) -> Routes:
     """Return the requests. locked: holds the cluster's run."""
     return {
-        ("POST", "/faults"): partial(_inject, cluster),
+        ("POST", "/faults"): partial(_inject_or_note, cluster, threading.Lock()),
         ("DELETE", "/faults"): partial(_heal, cluster),
         ("GET", "/brokers"): partial(_read, locked, brokers_of),
         ("GET", "/partitions"): partial(_read, locked, partitions_of),
         ("GET", "/groups"): partial(_read, locked, groups_of),
         ("GET", "/verdict"): partial(_verdict, cluster, threading.Lock()),
     }
+
+
+def _inject_or_note(cluster: Controlled, one_at_a_time: threading.Lock, body: str) -> dict[str, Any]:
+    """An error of HTTP is easy to overlook, so the verdict shows it too.
+
+    A valid fault that could not happen is a gap, until the same request succeeds.
+    """
+    course = cluster.course
+    missed = f"the control port was asked for {' '.join(body.split())!r:.200}, and "
+    with one_at_a_time:
+        earlier = [gap for gap in course.gaps if gap.message.startswith(missed)]
+        try:
+            answer = _inject(cluster, body)
+        except SkippedFaultError as error:
+            if not earlier:
+                course.gaps.append(Gap(GapKind.FAULT_MISSED, f"{missed}{error}"))
+            raise
+        except InputError as error:
+            note = f"the control port refused a fault: {error.lines()[0]:.200}"
+            if note not in course.notes and len(course.notes) < _MOST_NOTES:
+                course.notes.append(note)
+            raise
+        for gap in earlier:
+            course.gaps.remove(gap)
+    return answer
 
 
 def _inject(cluster: Controlled, body: str) -> dict[str, Any]:

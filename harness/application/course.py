@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.gaps import Gap
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.wire.broker.api import OWN_CLIENT_ID as OWN_CLIENT_ID
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
@@ -47,6 +47,8 @@ class Course:
     refused: set[int] = field(default_factory=set)
     #: Why the run cannot be valid, apart from what its history shows.
     gaps: list[Gap] = field(default_factory=list)
+    #: What the verdict should mention without depending on it.
+    notes: list[str] = field(default_factory=list)
 
     #: The application's requests are the events from `first_event` on, and before `last_event`.
     first_event: int = 0
@@ -87,6 +89,12 @@ class Course:
     #: The last lines that it printed, and how often an instance was started again.
     output: list[str] = field(default_factory=list)
     restarts: int = 0
+
+    def note_failures(self, failures: Iterable[str]) -> None:
+        """Note how commands of the user have failed, a line each. The verdict cannot be valid then."""
+        for failure in failures:
+            self.failures.append(failure)
+            self.gaps.append(Gap(GapKind.COMMAND_FAILED, failure))
 
 
 def running_facts(execution: WireExecution, course: Course, healed_us: list[int]) -> dict[str, Any]:

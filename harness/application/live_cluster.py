@@ -15,7 +15,7 @@ from fencepost.harness.application import arguments
 from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.application.checking_commands import CheckingCommands
 from fencepost.harness.application.cluster_server import ClusterServer
-from fencepost.harness.application.control import routes_of
+from fencepost.harness.application.control import SkippedFaultError, routes_of
 from fencepost.harness.application.control_port import ControlPort
 from fencepost.harness.application.course import Course, Outputs
 from fencepost.harness.application.instances import RUN_DIR, Command, RealSupervisor, Supervisor
@@ -277,7 +277,8 @@ class LiveCluster:
             for event in execution.recorder.events[seen:]:
                 if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
                     self.course.refused.add(event.fault)
-                    raise InputError(f"{event.f} was not injected: {event.error}")
+                    others = "; the other faults were accepted" * (len(faults) > 1)
+                    raise SkippedFaultError(f"{event.f} was not injected: {event.error}{others}")
 
     def _faults_of(self, fault: str | Mapping[str, Any] | Occurrence, prefix: str) -> list[dict[str, Any]]:
         if isinstance(fault, Mapping):
@@ -399,9 +400,7 @@ class LiveCluster:
 
     def note_failures(self, failures: Iterable[str]) -> None:
         """Note how commands of the user have failed, a line each. The verdict cannot be valid then."""
-        for failure in failures:
-            self.course.failures.append(failure)
-            self.course.gaps.append(Gap(GapKind.COMMAND_FAILED, failure))
+        self.course.note_failures(failures)
 
     def _require_running(self, consequence: str) -> None:
         if self._has_ended:
@@ -447,6 +446,8 @@ class LiveCluster:
             course.ended_us, course.was_stopped = running.cluster.now_us, True
             self._note_requests(course, running)
             course.gaps += self._wire_gaps(course)
+            for supervisor in self._supervisors:
+                self._note_processes(course, supervisor)
             at_sockets = context.gaps.copy(), context.refused.copy(), context.shut_out.copy()
         if self._commands or self.course.baseline is not None:
             course.gaps.append(Gap(GapKind.UNFINISHED, "the checking commands and the baseline count only at the end"))
@@ -466,7 +467,6 @@ class LiveCluster:
 
     def _stop_application(self) -> None:
         course, supervisors = self.course, self._supervisors
-        has_asked = "requested_faults" in self.server.execution.header
         if supervisors:
             with self.server.locked() as execution:
                 course.ended_us = execution.cluster.now_us
@@ -477,14 +477,18 @@ class LiveCluster:
             for supervisor in supervisors:
                 closing.callback(supervisor.close)
         for supervisor in supervisors:
-            self.note_failures(supervisor.failures)
-            course.gaps += [Gap(GapKind.FAULT_MISSED, message) for message in supervisor.missed if has_asked]
+            self._note_processes(course, supervisor)
             course.output = [*course.output, *supervisor.output][-LINES:]
-            course.restarts += supervisor.restarts
         if supervisors or self._commands:
             self.server.sleep(_DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
             self._note_requests(course, execution)
+
+    def _note_processes(self, course: Course, supervisor: Supervisor) -> None:
+        has_asked = "requested_faults" in self.server.execution.header
+        course.note_failures(supervisor.failures)
+        course.gaps += [Gap(GapKind.FAULT_MISSED, message) for message in supervisor.missed if has_asked]
+        course.restarts += supervisor.restarts
 
     def _note_requests(self, course: Course, execution: WireExecution) -> None:
         course.doubt = course.doubt or self._unavailable()

@@ -217,7 +217,12 @@ def check_application(
         "scenarios": [name for name, _ in course.scenarios],
         "missed_scenarios": missed,
         "faults": list(run.coverage.faults),
-        "notes": [*execution.gateway.refusals(), *(note for note in own.notes if note not in own.gaps)],
+        "notes": [
+            *execution.gateway.refusals(),
+            *(() if run else execution.gateway.denials.lines),
+            *course.notes,
+            *(note for note in own.notes if note not in own.gaps),
+        ],
         "refusals": execution.gateway.refusals(),
         "checked": own.covered,
         "not_checked": own.not_covered,

@@ -11,6 +11,7 @@ from typing import Protocol
 
 from fencepost.harness.wire.broker.api import OWN_CLIENT_ID, MalformedFrame, RequestFrame, ResponseFrame, request_frames
 from fencepost.harness.wire.broker.call import report_point
+from fencepost.harness.wire.broker.denials import Denials
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import Session, SharedContext, Step
@@ -86,7 +87,8 @@ class Gateway:
         self.own_connections: set[int] = set()
         self._context = context
         self._frames = request_frames(context.mode)
-        self.observers: list[Observer] = [operations]
+        self.denials = Denials()
+        self.observers: list[Observer] = [operations, *([self.denials] if context.config.authorizer_class_name else [])]
         self._faults = faults
         self._connections: dict[int, ClientConnection] = {}
         self._free_channels: list[int] = []

@@ -18,6 +18,7 @@ from wire_messages import batch, record, request_frame, response_data
 
 from fencepost.harness.application import live_cluster as live_clusters
 from fencepost.harness.application.control_port import MAX_BODY_BYTES
+from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.nemesis.kinds import KINDS
 
@@ -115,6 +116,28 @@ def test_an_input_that_is_still_in_work_is_not_skipped_so_far() -> None:
         kafka(cluster, 1, "produce", 9, acks=-1, topic_data=data)
         assert not ask(cluster.control_url, "GET", "/verdict")[1]["violations"]
     assert [one["rule"] for one in cluster.result().data["violations"]] == ["NoSkippedInput"]
+
+
+def test_a_fault_that_could_not_happen_is_a_gap_until_it_is_repeated(cluster: LiveCluster) -> None:
+    url, fault = cluster.control_url, "kill leader later-0"
+    write(cluster)
+    assert [ask(url, "POST", "/faults", fault)[0] for _ in range(2)] == [400, 400]
+    data = ask(url, "GET", "/verdict")[1]
+    assert (data["verdict"], [fault in gap for gap in data["evidence"]["gaps"]]) == ("unknown", [True])
+    kafka(cluster, 1, "metadata", 1, topics=[{"name": "later"}])
+    cluster.server.skip(2_000_000)
+    assert [ask(url, "POST", "/faults", one)[0] for one in (fault, "kil broker 1")] == [200, 400]
+    cluster.assert_valid()
+    assert "the control port refused a fault: 'kil'" in cluster.result().words()
+
+
+def test_no_verdict_so_far_is_valid_after_the_application_has_failed(cluster: LiveCluster) -> None:
+    supervisor = cluster.supervise(Command(["false"]))
+    write(cluster)
+    eventually(cluster.control_url, "/brokers", lambda _: bool(supervisor.failures))
+    data = ask(cluster.control_url, "GET", "/verdict")[1]
+    assert (data["verdict"], len(data["application"]["failures"])) == ("unknown", 1)
+    assert len(cluster.result().data["application"]["failures"]) == 1
 
 
 def test_no_verdict_so_far_is_valid_before_the_users_own_check() -> None:

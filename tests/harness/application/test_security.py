@@ -150,6 +150,15 @@ def test_a_certificate_is_the_principal_and_the_test_itself_needs_none() -> None
     assert not folder.parent.exists()
 
 
+def test_a_request_that_the_acls_refuse_is_named() -> None:
+    properties = {"authorizer.class.name": STANDARD_AUTHORIZER, "super.users": "User:admin"}
+    with LiveCluster(["orders"], brokers=1, properties=properties) as cluster:
+        answer(cluster, None, "api_versions", 0)
+        answer(cluster, None, "metadata", 4, topics=[{"name": "orders"}])
+    notes = cluster.result().data["application"]["notes"]
+    assert notes == ["Metadata of User:ANONYMOUS got TOPIC_AUTHORIZATION_FAILED; check its ACLs"]
+
+
 def test_the_client_id_of_fencepost_is_no_way_around_the_login() -> None:
     request = request_frame("metadata", 1, topics=[])[4:].replace(b"\0\4test", b"\0\x0ffencepost-input")
     with LiveCluster(["orders"], brokers=1, users={"shop": PASSWORD}) as cluster, connected(cluster, None) as plain:

@@ -1,0 +1,37 @@
+"""Finds the requests that the ACLs have refused. Many clients only log that, and then do nothing."""
+
+from collections.abc import Iterator, Mapping
+
+from fencepost.harness.wire.broker.api import RequestFrame, ResponseFrame
+from fencepost.harness.wire.broker.shared import Session
+
+_MOST_LINES = 5
+
+
+class Denials:
+    """An observer of the gateway. lines: the first different refusals, in words for the user."""
+
+    def __init__(self) -> None:
+        self.lines: dict[str, None] = {}
+
+    def on_request(self, frame: RequestFrame) -> None:
+        """Only responses show a refusal."""
+
+    def abandon(self, session: Session) -> None:
+        """Only responses show a refusal."""
+
+    def on_response(self, response: ResponseFrame) -> None:
+        """Note the errors of authorization in any part of the response."""
+        request = response.request
+        for error in _errors_in(response.values):
+            if error.endswith("_AUTHORIZATION_FAILED") and len(self.lines) < _MOST_LINES:
+                self.lines[f"{request.api.title} of {request.session.principal} got {error}; check its ACLs"] = None
+
+
+def _errors_in(value: object) -> Iterator[str]:
+    if isinstance(value, Mapping):
+        if isinstance(error := value.get("error_code"), str):
+            yield error
+        value = list(value.values())
+    for part in value if isinstance(value, list | tuple) else ():
+        yield from _errors_in(part)
