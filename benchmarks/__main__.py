@@ -3,7 +3,7 @@
 import os
 import platform
 
-from benchmarks import advise, explanations, kernel, linearizability, simulation, verdict, wire
+from benchmarks import advise, explanations, kernel, linearizability, simulation, verdict, virtual_time, wire
 
 print(
     f"{platform.python_implementation()} {platform.python_version()} on {platform.system()} {platform.machine()}, "
@@ -14,5 +14,6 @@ simulation.main([])
 advise.main([])
 explanations.main([])
 wire.main([])
+virtual_time.main([])
 verdict.main([])
 linearizability.main(["--timeout", "10"])

@@ -1,5 +1,6 @@
 """What the runs of an application share, and what one of them gets. It is plain data, for other processes."""
 
+import contextlib
 import math
 import re
 import tempfile
@@ -12,6 +13,7 @@ from fencepost.harness.application.course import Outputs
 from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.targets import is_topic
@@ -125,7 +127,8 @@ class Plan:
         """Perform a run in a directory of its own, which is deleted afterwards. Raises InputError."""
         with tempfile.TemporaryDirectory(prefix="fencepost-run-", ignore_cleanup_errors=True) as directory:
             instances = max(self.instances, run.instances)
-            return self.perform(self, run._replace(directory=Path(directory), instances=instances), watch)
+            with infrequent_gc() if self.is_exact else contextlib.nullcontext():
+                return self.perform(self, run._replace(directory=Path(directory), instances=instances), watch)
 
     def store(self, result: ApplicationResult, name: str) -> None:
         """Store a run under the name of its schedule."""

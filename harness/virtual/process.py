@@ -27,7 +27,7 @@ class Process:
     """A process that runs only inside `step`. Raises InputError if it cannot be started.
 
     on_output: gets the number of the stream, 1 or 2, and what the process has written to it.
-    limit_s: the real time that a step may take, or None. returncode: as that of `subprocess.Popen`.
+    has_limit: a step may take only `launch.MOST_STEP_S`. returncode: as that of `subprocess.Popen`.
     """
 
     def __init__(
@@ -36,6 +36,7 @@ class Process:
         self.returncode: int | None = None
         self._on_output, self._limit_s = on_output, launch.MOST_STEP_S if has_limit else None
         self._has_joined = False
+        self._last_words = b""
         with contextlib.ExitStack() as own, contextlib.ExitStack() as given:
             ours, theirs = socket.socketpair()
             self._channel = Channel(own.enter_context(ours))
@@ -76,6 +77,9 @@ class Process:
         except EOFError:
             what = self._explain_end()
             return messages if what is None else [*messages, (channel.UNSUPPORTED, what)]
+        except BaseException:
+            self.kill()  # after Ctrl-C in a step, its messages would be out of turn
+            raise
         self._has_joined = True
         self._read_output()
         return messages

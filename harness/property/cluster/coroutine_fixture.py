@@ -15,6 +15,7 @@ from fencepost.harness.application import real_time
 from fencepost.harness.application.arguments import read_time_us
 from fencepost.harness.application.course import Verification
 from fencepost.harness.application.instances import Command
+from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Plan, Run, Time
 from fencepost.harness.application.topic_access import Record
 from fencepost.harness.application.verdict import ApplicationResult
@@ -113,6 +114,8 @@ class CoroutineCluster:
         if not (callable(application) or inspect.isawaitable(application)):
             raise InputError(f"virtual_cluster.run: {application!r:.60} is not a coroutine function")
         options = dict(context.virtual_cluster)
+        if unknown := sorted(options.keys() - inspect.signature(LiveCluster).parameters.keys()):
+            raise InputError(f"@pytest.mark.virtual_cluster: it has no argument {unknown[0]}; see LiveCluster")
         own_seed, instances = options.pop("seed", 1), options.pop("instances", 1)
         seed = next(one for one in (context.seed, seed, own_seed) if one is not None)
         time = _TestTime(application, inputs or {})

@@ -66,8 +66,8 @@ _MOST_DESCRIPTORS = 8
 class Channel:
     """One end of a pair of sockets. descriptors: the file descriptors that have arrived."""
 
-    def __init__(self, end: socket.socket) -> None:
-        self.socket = end
+    def __init__(self, end: socket.socket, takes_descriptors: bool = False) -> None:
+        self.socket, self._takes_descriptors = end, takes_descriptors
         self.descriptors: list[int] = []
         self._unread = bytearray()
 
@@ -89,13 +89,16 @@ class Channel:
     def read(self) -> None:
         """Wait for more bytes. Raises EOFError if the other end has gone."""
         try:
-            data, descriptors, _, _ = socket.recv_fds(self.socket, _READ_BYTES, _MOST_DESCRIPTORS)
+            if self._takes_descriptors:
+                data, descriptors, _, _ = socket.recv_fds(self.socket, _READ_BYTES, _MOST_DESCRIPTORS)
+                self.descriptors += descriptors
+            else:
+                data = self.socket.recv(_READ_BYTES)
         except ConnectionError:
             raise EOFError from None
         if not data:
             raise EOFError
         self._unread += data
-        self.descriptors += descriptors
 
     def take(self) -> Message | None:
         """Return the next message if it has been read completely."""

@@ -52,7 +52,8 @@ class _Finder(importlib.abc.MetaPathFinder):
 
     def find_spec(self, name: str, path: Any = None, target: Any = None) -> Any:
         if name == "uvloop":
-            importer = next(one for one in frames.calling_modules()[1:] if not one.startswith(("importlib", "_frozen")))
+            machinery = (str(__package__), "importlib", "_frozen")
+            importer = next((one for one in frames.calling_modules() if not one.startswith(machinery)), "")
             if importer.partition(".")[0] in _UVLOOP_IS_OPTIONAL:
                 raise ModuleNotFoundError("uvloop is not used in virtual time", name=name)
         spec: Any = importlib.machinery.PathFinder.find_spec(name, path) if name in _CHANGES else None

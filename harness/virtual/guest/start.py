@@ -30,7 +30,7 @@ def boot() -> None:
     elif task:
         can_simulate_sqlite = install()
         if "server" in task:
-            task = _serve_forks(Channel(socket.socket(fileno=task["server"])), task["preload"])
+            task = _serve_forks(Channel(socket.socket(fileno=task["server"]), takes_descriptors=True), task["preload"])
         attach(task["channel"], task["stack"], can_simulate_sqlite)
 
 
