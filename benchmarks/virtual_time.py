@@ -3,7 +3,8 @@
     python -m benchmarks.virtual_time [--seconds 120] [--runs 3]
 
 An idempotent producer of aiokafka writes four records a second to three brokers, and a consumer in a group reads
-them. The CPU time is that of Fencepost and of the application's processes. It includes one start of Python with aiokafka.
+them. The CPU time is that of Fencepost and of the application's processes. It includes one start of Python
+with aiokafka.
 """
 
 import argparse

@@ -59,7 +59,8 @@ class ProgressWatch:
 
     def status(self, group: str | None = None) -> Status:
         """Return the status of the application, or of one group. With many records, it may be a few seconds old."""
-        if (began_s := self._server.monotonic_s()) >= self._next_s:
+        # More input may have come since it had caught up.
+        if (began_s := self._server.monotonic_s()) >= self._next_s or self._status.is_caught_up:
             with self._server.locked() as execution:
                 now_us, has_all_logs = execution.cluster.now_us, self._read(execution)
                 next_fault_us = self._next_fault_us(execution)

@@ -7,7 +7,7 @@ const LINES_AROUND = 10;
 class OutputRow {
   /** lines: [time_us, text] */
   constructor(instance, lines) {
-    this.label = `log of application ${instance}`;
+    this.label = `log of instance ${instance}`;
     this.height = BAR + 3;
     this.lines = lines;
   }

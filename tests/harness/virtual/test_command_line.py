@@ -202,3 +202,20 @@ def test_a_service_that_never_ends_is_stopped(fencepost: Command) -> None:
 def test_dask_needs_virtual_time(fencepost: Command) -> None:
     code, _, err = fencepost("exec", "--runs", "2", "--dask", "local", "--", sys.executable, "app.py")
     assert (code, err) == (254, "fencepost: --dask: use it with --virtual-time\n")
+
+
+def test_input_that_comes_just_after_catching_up_is_waited_for(fencepost: Command) -> None:
+    Path("app.py").write_text("""\
+import asyncio, os
+from aiokafka import AIOKafkaConsumer
+
+async def main():
+    settings = {"group_id": "g", "auto_offset_reset": "earliest", "enable_auto_commit": False}
+    async with AIOKafkaConsumer("orders", bootstrap_servers=os.environ["KAFKA_BOOTSTRAP_SERVERS"], **settings) as c:
+        async for record in c:
+            await asyncio.sleep(3 * record.offset)
+            await c.commit()
+
+asyncio.run(main())
+""")
+    assert result_of(fencepost, *SMALL, "--feed", "orders:0.2/s", "--duration", "5100ms")["verdict"] == "valid"
