@@ -112,7 +112,7 @@ class Standing:
             due = (
                 call.begin
                 for call in instance.calls
-                if self._is_open(call)
+                if (call.end is None or call.end.time_us > end_us)
                 and not (isinstance(call.begin, DriverCall) and call.begin.is_endless)
                 and call.begin.time_us <= max(start_us, end_us - _USUAL_CALL_US)
             )
@@ -148,8 +148,7 @@ class Standing:
                 continue
             steps = {}
             if self.role is Role.CONSUMER:
-                records = sorted(one for instance in self.instances for one in instance.returned() if one.key == key)
-                steps["no consumer returned"] = [(one.offset + 1, one.time_us) for one in records]
+                steps["no consumer returned"] = self._reports.advances[key]
             # Only where records keep coming is a driver sure to commit again.
             if key in fed:
                 commits = self._reports.partition(key).commits.get(GROUPS[self.role], ())

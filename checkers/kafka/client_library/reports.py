@@ -98,12 +98,12 @@ class Instance:
                 call.end = event
         self.open_calls.clear()
 
-    def returned(self) -> Iterator[DriverRecord]:
-        return (one for one in self.reading if isinstance(one, DriverRecord))
-
 
 class Reports:
-    """wire: the requests and the logs. sends, transactions: by their names."""
+    """wire: the requests and the logs. sends, transactions: by their names.
+
+    advances: partition -> the offset after a record that was the highest that a consumer had returned, and when.
+    """
 
     CONSUMES = frozenset(f for f, kind in OBSERVATIONS.items() if issubclass(kind, DriverLine)).union(
         ApplicationReader.consumes or ()
@@ -115,6 +115,7 @@ class Reports:
         self.instances = [Instance(Role(role)) for role in self.facts.roles]
         self.sends: dict[str, Call] = {}
         self.transactions: dict[str, Transaction] = {}
+        self.advances: dict[str, list[tuple[int, int]]] = defaultdict(list)
 
     def of_role(self, role: Role) -> list[Instance]:
         return [one for one in self.instances if one.role is role]
@@ -185,7 +186,11 @@ class Reports:
                 return self._begin_call(line, instance)
             case DriverReturn() | DriverSendResult():
                 return self._end_call(line, instance)
-            case DriverRecord() | DriverRebalance() | DriverCommit():
+            case DriverRecord():
+                instance.reading.append(line)
+                if not (advances := self.advances[line.key]) or advances[-1][0] <= line.offset:
+                    advances.append((line.offset + 1, line.time_us))
+            case DriverRebalance() | DriverCommit():
                 instance.reading.append(line)
             case DriverBegin() | DriverEnd():
                 return self._on_transaction(line)
