@@ -34,8 +34,13 @@ _PAUSES_MS = ((0, 6), (10, 8), (40, 28), (150, 4), (600, 1))
 _POLL_PAUSES_MS = ((20, 2), (200, 5), (400, 3), (800, 1))
 
 
-def jobs_of(seed: int, unsupported: Collection[str], properties: Mapping[str, str]) -> list[Job]:
-    """Return the job of each instance. A second member of a group causes rebalances; they also end some stalls."""
+def jobs_of(
+    seed: int, unsupported: Collection[str], properties: Mapping[str, str], is_plain: bool = False
+) -> list[Job]:
+    """Return the job of each instance. A second member of a group causes rebalances; they also end some stalls.
+
+    is_plain: no group has one. That is for the run that tries the driver, which a bug of the library should not stop.
+    """
     draw = Stream(seed, "driver jobs")
     members = {
         Role.PRODUCER: 1,
@@ -47,7 +52,7 @@ def jobs_of(seed: int, unsupported: Collection[str], properties: Mapping[str, st
         _job(Stream(seed, f"{role} {member}"), role, member) | shared
         for role in Role
         if not any(feature in unsupported for feature in ROLE_NEEDS[role])
-        for member in range(members[role])
+        for member in range(1 if is_plain else members[role])
     ]
 
 

@@ -12,7 +12,7 @@ from fencepost.harness.application.feed import Feeder
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Feed, Plan, Run
 from fencepost.harness.application.series import NO_FAULTS
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.verdict import ApplicationResult, without_checker
 from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.client.driver import environments, secrets_in
 from fencepost.harness.client.evidence import Evidence
@@ -57,7 +57,7 @@ class ClientResult(ApplicationResult):
 def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     """Run the driver once in all its roles, and check it. Raises InputError."""
     assert isinstance(plan, ClientPlan)
-    jobs = jobs_of(run.seed, plan.library.unsupported, plan.properties)
+    jobs = jobs_of(run.seed, plan.library.unsupported, plan.properties, is_plain=run.name == NO_FAULTS)
     with plan.new_cluster(run._replace(instances=len(jobs)), watch) as cluster:
         plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
         jobs = [job | {"properties": plan.properties} for job in jobs]
@@ -110,12 +110,13 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
 def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResult:
     result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
     own = [one for one in result.data["violations"] if one["checker"] == ClientLibrary.name]
-    evidence = Evidence(result.run.header, result.events, transcript.exchanges) if own else None
-    for violation in own if evidence is not None else ():
-        violation |= evidence.fields(violation)  # type: ignore[union-attr]
+    if own:
+        evidence = Evidence(result.run.header, result.events, transcript.exchanges)
+        for violation in own:
+            violation |= evidence.fields(violation)
     result.data["extra"] = outcomes_of(result.run)
     result.data |= Table([result.data["extra"]]).to_data()
     # What a library logs under faults says little, unless the driver has failed.
-    if not any(gap.kind == GapKind.COMMAND_FAILED for gap in result.run.gaps):
-        result.data["application"]["output"] = []
+    failures = [without_checker(gap.message) for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
+    result.data["application"] |= {"failures": failures} if failures else {"output": []}
     return result

@@ -51,8 +51,8 @@ class ClientLibrary(BaseChecker):
         self._facts = self._reports.facts
         self._end: Event | None = None
         self._compared: dict[str, int] = {}
-        #: (rule, topic) -> what the requests show about the library's mistake
-        self._mistakes: dict[tuple[Rule, str], str] = {}
+        #: The findings in the requests themselves that are the library's fault. They say what it did wrong.
+        self._mistakes: list[tuple[Rule, Damage]] = []
 
     def feed(self, event: Event) -> None:
         if isinstance(event, QuietEnd):
@@ -102,7 +102,7 @@ class ClientLibrary(BaseChecker):
             for rule, damage in found:
                 party = next(party for party in Party if damage.blame.startswith(party.value))
                 if party is Party.LIBRARY:
-                    self._mistakes[rule, topic] = damage.blame.split(". ")[0]
+                    self._mistakes.append((rule, damage))
                 elif party is Party.CLUSTER or rule is LOST_SEND:
                     yield damage
 
@@ -114,8 +114,10 @@ class ClientLibrary(BaseChecker):
             if instance.nonsense is not None:
                 self.gap(f"{who} broke the protocol: {instance.nonsense}", GapKind.COMMAND_FAILED)
                 is_sound = False
-            elif (crash := instance.crash) is not None:
+            elif instance.crash is not None:
+                crash, methods = instance.crash
                 how = f"exited with code {crash.code}" if crash.code >= 0 else f"was ended by signal {-crash.code}"
+                how += "".join(f" in {method}" for method in methods[-1:])
                 self.gap(
                     f"{who} {how} at {seconds(crash.time_us)}; it must run until it is stopped", GapKind.COMMAND_FAILED
                 )
@@ -136,7 +138,8 @@ class ClientLibrary(BaseChecker):
         self._compared |= {rule.name: number for rule, number in (+comparison.compared).items() if self._applies(rule)}
         for rule, damage in comparison.findings:
             if self._applies(rule):
-                mistake = self._mistakes.get((rule, str(damage.key).rpartition("-")[0]))
+                same = (one for own, one in self._mistakes if own is rule and {*one.others} <= {*damage.others})
+                mistake = next((one.blame.split(". ")[0] for one in same), None)
                 doubt = None if reports.wire.faults else "No fault was injected, so check the driver too"
                 message = ". ".join(filter(None, (damage.what, mistake, doubt)))
                 self.report(rule, message, damage.event, damage.others, key=damage.key)

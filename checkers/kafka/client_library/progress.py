@@ -123,7 +123,10 @@ class Standing:
                     else f"record {begin.record} was sent at {seconds(begin.time_us)}, and got no result"
                 )
                 key = partitions_of(PRODUCED)[begin.partition] if isinstance(begin, DriverSend) else None
-                yield Wait(max(start_us, begin.time_us), what, begin, instance, key)
+                # A send may wait in a queue behind earlier ones.
+                earlier = (call.end for call in instance.calls if call.begin.index < begin.index and call.end)
+                since_us = max(start_us, begin.time_us, *(end.time_us for end in earlier if end.time_us <= end_us))
+                yield Wait(since_us, what, begin, instance, key)
 
     def _writes(self) -> Iterator[Wait]:
         start_us, end_us, _ = self.period

@@ -75,7 +75,7 @@ class Instance:
 
     calls: with its sends, in their order. reading: what decides where its consumer is, in order.
     alive_us: when it has shown that it is alive. last_error: the last that its library has reported.
-    nonsense: its first breach of the protocol. crash: the first exit that it had not announced.
+    nonsense: its first breach of the protocol. crash: the first exit that it had not announced, with its open calls.
     """
 
     role: Role
@@ -86,7 +86,7 @@ class Instance:
     alive_us: list[int] = field(default_factory=list)
     last_error: DriverError | DriverReturn | DriverSendResult | None = None
     nonsense: str | None = None
-    crash: DriverExit | None = None
+    crash: tuple[DriverExit, list[str]] | None = None
     has_requests: bool = False
     may_exit: bool = False
     #: By the method or by the record's key.
@@ -177,8 +177,9 @@ class Reports:
                 instance.reading.append(line)
                 instance.alive_us.append(line.time_us)
             case DriverExit():
+                methods = [name for is_send, name in instance.open_calls if not is_send]
+                instance.crash = instance.crash or (None if instance.may_exit else (line, methods))
                 instance.end_process(line)
-                instance.crash = instance.crash or (None if instance.may_exit else line)
                 instance.may_exit = False
             case DriverError():
                 instance.may_exit |= line.is_fatal and instance.role is Role.PIPELINE
