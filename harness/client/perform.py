@@ -34,6 +34,8 @@ CLUSTER = {
 RESTARTS = 1000
 _FEEDS = {Role.CONSUMER: Feed(FED, 4), Role.PIPELINE: Feed(INPUT, 4)}
 _LOOK_S = 0.5
+#: A run that has lost so much time to a busy machine cannot be valid, and only adds to the load.
+_HOPELESS_LAG_US = 45_000_000
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -98,12 +100,16 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
         is_over = is_late = False
         while not (is_over or is_late):
             has_ended = supervisor.wait(_LOOK_S) or server.error is not None or feeder.failure is not None
+            has_ended |= server.lag.skipped_us > _HOPELESS_LAG_US
             with server.locked() as execution:
                 is_over, is_late = conductor.look() or has_ended, execution.cluster.now_us > end_us
             watch.at(0, conductor.words)
     late = f"the run had not ended after {duration(plan.timeout_us)} ({conductor.words}); raise --timeout"
     reasons = (conductor.shortfall, feeder.failure) if is_over else (late,)
     cluster.course.gaps += [Gap(GapKind.UNFINISHED, why) for why in reasons if why]
+    if server.lag.skipped_us > _HOPELESS_LAG_US:
+        cluster.course.doubt = "the machine was too slow to keep time, so the run was ended early; lower --jobs"
+        cluster.course.gaps.append(Gap(GapKind.ENVIRONMENT, cluster.course.doubt))
     return transcript
 
 
