@@ -33,7 +33,8 @@ def status(cluster: LiveCluster, most: int | None = None) -> list[str]:
         state = ClusterState(execution)
         nodes = map(execution.cluster.node, execution.cluster.brokers)
         brokers = [f"{node.node_id} {'paused' if node.paused else 'up' if node.running else 'DOWN'}" for node in nodes]
-        lines = [f"brokers  {', '.join(brokers)}; controller {state.controller or 'none'}"]
+        controller = "none" if state.controller is None else state.controller
+        lines = [f"brokers  {', '.join(brokers)}; controller {controller}"]
         lines += execution.gateway.refusals()
         try:
             names = [name for name in state.partitions if not name.startswith("__")]

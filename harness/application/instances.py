@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.harness.application.cluster_server import ClusterServer
-from fencepost.harness.application.output_tail import STDOUT, Guard, LinePipe, OutputTail
+from fencepost.harness.application.output_tail import STDOUT, Guard, LinePipe, OutputTail, last_lines
 from fencepost.harness.real.system.signals import deferred
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
@@ -341,9 +341,8 @@ def start_program(words: Sequence[str], variables: Mapping[str, str], **options:
     try:
         return subprocess.Popen(words, env={"PYTHONUNBUFFERED": "1", **os.environ, **variables}, **options)
     except (OSError, ValueError) as error:
-        raise InputError(
-            f"{words[0]}: the command cannot be started: {getattr(error, 'strerror', None) or error}"
-        ) from None
+        name, why = " ".join(last_lines(words[0])), getattr(error, "strerror", None) or error
+        raise InputError(f"{name}: the command cannot be started: {why}") from None
 
 
 def _uninterrupted() -> contextlib.AbstractContextManager[threading.Event]:

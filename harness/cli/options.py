@@ -291,10 +291,15 @@ def typed_options(names: Collection[str]) -> str:
 
 
 def typed_command() -> str:
-    """Return the current command as the user gave it, without the passwords of --user."""
+    """Return the current command as the user gave it, without the passwords of --user and --client-property."""
     words, context = sys.argv[1:], click.get_current_context(silent=True)
-    users = context and context.params.get(USER.name)
-    if users:
+    if context and context.params.get("client_property"):
+        from fencepost.harness.client.driver import secrets_in
+
+        for name, _, value in (text.partition("=") for text in context.params["client_property"]):
+            if secrets_in({name: value}):
+                words = [word.replace(f"{name}={value}", f"{name}=***") for word in words]
+    if users := context and context.params.get(USER.name):
         words = users.hidden_in(words)
     return shlex.join(["fencepost", *words])
 

@@ -151,7 +151,9 @@ def plan_of(words: Sequence[str], options: dict[str, Any]) -> "Plan":
         raise InputError("--duration and --timeout must be longer than 0")
     # A setup may yet build the program.
     if options["setup"] is None and "{instance}" not in words[0] and shutil.which(words[0]) is None:
-        raise InputError(f"{words[0]}: the command cannot be started: there is no such executable program")
+        # It may be a whole command line in quotes.
+        name = options["users"].hidden_in(words)[0] if options["users"] else words[0]
+        raise InputError(f"{name}: the command cannot be started: there is no such executable program")
     options["schedules"], arguments = read_cluster(options)
     output = STDERR if options["as_json"] or options["schedules"][1:] or is_campaign(options) else STDOUT
     return Plan(

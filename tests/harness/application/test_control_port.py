@@ -16,6 +16,7 @@ from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from wire_messages import batch, record, request_frame, response_data
 
+from fencepost.harness.application import console
 from fencepost.harness.application import live_cluster as live_clusters
 from fencepost.harness.application.control_port import MAX_BODY_BYTES
 from fencepost.harness.application.instances import Command
@@ -76,6 +77,12 @@ def test_a_fault_is_injected_seen_and_ended(cluster: LiveCluster) -> None:
     assert first["leader"] not in second["isr"]
     assert ask(url, "DELETE", "/faults") == (200, {})
     eventually(url, "/brokers", lambda data: all(one["state"] == "up" for one in data["brokers"]))
+
+
+def test_broker_0_is_shown_as_the_controller() -> None:
+    with LiveCluster(brokers=1, mode="zk", first_broker_id=0) as cluster:
+        assert ask(cluster.control_url, "GET", "/brokers")[1]["controller"] == 0
+        assert console.status(cluster) == ["brokers  0 up; controller 0"]
 
 
 def test_the_lag_counts_records_beyond_the_commit(cluster: LiveCluster) -> None:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+import click
 import pytest
 from command_line import Command, in_process
 from locations import ROOT
@@ -23,6 +24,7 @@ from fencepost.harness.application import live_cluster as live_clusters
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.output_tail import last_lines
 from fencepost.harness.application.security import read_users
+from fencepost.harness.cli.options import typed_command
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER
 
@@ -190,6 +192,21 @@ def test_escaped_passwords_and_the_token_are_not_kept() -> None:
                 assert "Kx9" not in line
                 assert line.endswith("*** stays")
         assert last_lines(f"{cluster.control_url}/faults") == [f"{cluster.control_url[:-32]}***/faults"]
+
+
+def test_a_quoted_command_line_is_refused_without_its_password(fencepost: Command) -> None:
+    code, _, err = fencepost("exec", "--user", "shop", "--", f"./missing {PASSWORD}")
+    assert (code, "./missing ***: " in err) == (254, True)
+    with LiveCluster(brokers=1, users="shop") as cluster, pytest.raises(InputError, match=r"^\./missing \*\*\*: "):
+        cluster.start([f"./missing {PASSWORD}"])
+
+
+def test_a_secret_client_property_is_not_in_the_command_to_repeat(monkeypatch: pytest.MonkeyPatch) -> None:
+    given = ("sasl.password=hunter2", "linger.ms=5")
+    monkeypatch.setattr(sys, "argv", ["fencepost", "client", *(f"--client-property={one}" for one in given)])
+    with click.Context(click.Command("client")) as context:
+        context.params["client_property"] = given
+        assert typed_command().endswith(" '--client-property=sasl.password=***' --client-property=linger.ms=5")
 
 
 def test_a_command_line_keeps_all_but_the_passwords() -> None:
