@@ -9,7 +9,9 @@ from typing import Any, Self
 from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.security import read_users
+from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.runs.output_lines import write_lines
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.virtual.preparation import Prepared
 from fencepost.harness.virtual.server import VirtualServer
 from fencepost.harness.virtual.supervisor import Launcher, Observed, VirtualSupervisor
@@ -21,6 +23,7 @@ from fencepost.histories.store import OUTPUT
 
 #: The key of the history's hashes, unless the records are secret. With a random one, digests would differ.
 KNOWN_SALT = "virtual time"
+_MOST_UNHANDLED = 3
 
 
 class VirtualCluster(LiveCluster):
@@ -60,6 +63,15 @@ class VirtualCluster(LiveCluster):
         supervisor = VirtualSupervisor(self.server, command, instances, self.variables, self._launcher, self.observed)
         self._started.append(supervisor)
         return supervisor
+
+    def result(self, watch: ProgressListener = NO_PROGRESS) -> ApplicationResult:
+        """An exception that nobody has got is only a note, because the verdict is that of real time."""
+        result = super().result(watch)
+        notes = result.data["application"]["notes"]
+        for what in self.observed.unhandled[:_MOST_UNHANDLED]:
+            if (note := f"{what} ended a task, a callback or a thread, and nothing handled it") not in notes:
+                notes.append(note)
+        return result
 
     def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> VirtualServer:
         self._address = host, port, advertised_host

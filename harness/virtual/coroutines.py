@@ -8,12 +8,15 @@ import logging
 import os
 import pickle
 import sys
+import threading
 import traceback
 import warnings
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
-from fencepost.harness.virtual.guest import channel, frames, start
+from fencepost.harness.virtual.assertions import assertion_after, watch_assertions
+from fencepost.harness.virtual.guest import channel, frames, guards, start, unhandled
 from fencepost.harness.virtual.guest.scheduler import scheduler
 from fencepost.harness.virtual.launch import Child, Descriptors
 
@@ -25,11 +28,15 @@ class Ending(NamedTuple):
     """How a coroutine has ended. value: what it returned, or its exception if that can be pickled.
 
     error: the names of the exception's classes, or nothing. text: it, and its traceback through the user's own code.
+    is_unhandled: the exception has ended another task, a callback or a thread.
+    unreached: FILE:LINE of an assertion before which it was stopped.
     """
 
     value: Any = None
     error: tuple[str, ...] = ()
     text: str = ""
+    is_unhandled: bool = False
+    unreached: str | None = None
 
     @property
     def is_assertion(self) -> bool:
@@ -38,7 +45,7 @@ class Ending(NamedTuple):
 
 
 def launch_coroutine(application: Application, variables: Mapping[str, str], files: Descriptors) -> Child:
-    """A `Launch`. The process sends an `Ending` as its result."""
+    """A `Launch`. The process sends an `Ending` at its start, at its end, and for each failure between them."""
     with warnings.catch_warnings():
         # Python warns of other threads, such as those of pytest-xdist. The child uses nothing that they lock.
         warnings.simplefilter("ignore", DeprecationWarning)
@@ -53,8 +60,9 @@ def _run(application: Application, variables: Mapping[str, str], files: Descript
     try:
         _leave_the_test(variables)
         start.attach(**start.take_descriptors(*files), can_simulate_sqlite=start.install())
+        guards.refuse_open_connections()
         ending = _ending(application, variables["KAFKA_BOOTSTRAP_SERVERS"])
-        scheduler.tell(channel.RESULT, pickle.dumps(ending))
+        _tell(ending)
         code = int(bool(ending.error) and not ending.is_assertion)
     except BaseException:
         traceback.print_exc()
@@ -66,27 +74,49 @@ def _leave_the_test(variables: Mapping[str, str]) -> None:
     """Undo what pytest and Hypothesis have done to the process, and do what a new one gets from its environment."""
     os.environ.update(variables)
     gc.callbacks.clear()
+    threading.excepthook = threading.__excepthook__
     sys.stdout, sys.stderr = (open(number, "w", 1, errors="replace", closefd=False) for number in (1, 2))  # noqa: SIM115
     root = logging.getLogger()
     root.handlers = [one for one in root.handlers if not type(one).__module__.startswith("_pytest")]
 
 
+def _tell(ending: Ending) -> None:
+    scheduler.tell(channel.RESULT, pickle.dumps(ending))
+
+
 def _ending(application: Application, servers: str) -> Ending:
     async def main() -> Any:
-        if not callable(application):
-            return await application
-        return await (application(servers) if inspect.signature(application).parameters else application())
+        work: Any = application
+        if callable(work):
+            work = work(servers) if inspect.signature(work).parameters else work()
+        if inspect.iscoroutine(work):
+            unhandled.on_termination.append(
+                lambda: _tell(_stopped([(one, one.f_lineno) for one in [work.cr_frame] if one]))
+            )
+        return await work
 
+    _tell(Ending())  # a new start outdates the end of the last one
+    unhandled.on_error.append(lambda error: _tell(_raised(error)._replace(is_unhandled=True)))
+    watch_assertions(lambda text: _tell(Ending(None, ("AssertionError",), text)), _run.__code__)
     try:
         value = asyncio.run(main())
     except BaseException as error:
-        if isinstance(error, SystemExit) and not error.code:
-            return Ending()
-        first = _first_of(error)
-        return Ending(_picklable(first), tuple(kind.__name__ for kind in type(first).__mro__), _own_traceback(first))
+        is_exit = isinstance(error, SystemExit) and not error.code
+        return _stopped(traceback.walk_tb(error.__traceback__)) if is_exit else _raised(error)
     if value is not None and _picklable(value) is None:
         return Ending(None, ("TypeError",), f"TypeError: it returned a {type(value).__name__}, which cannot be pickled")
     return Ending(value)
+
+
+def _stopped(stack: Iterable[tuple[FrameType, int]]) -> Ending:
+    """stack: where it was, with the lines."""
+    later = (assertion_after(frame.f_code, line) for frame, line in stack if frames.is_own(frame.f_code.co_filename))
+    return Ending(unreached=next(filter(None, later), None))
+
+
+def _raised(error: BaseException) -> Ending:
+    first = _first_of(error)
+    return Ending(_picklable(first), tuple(kind.__name__ for kind in type(first).__mro__), _own_traceback(first))
 
 
 def _first_of(error: BaseException) -> BaseException:

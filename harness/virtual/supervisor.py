@@ -22,12 +22,14 @@ class Observed:
 
     unsupported: the message about what cannot be simulated. shared_files: those written outside the run's directory.
     results: the pickles of what a test's coroutine has returned or raised, by instance.
+    unhandled: the class and place of the exceptions that nobody has got.
     """
 
     lines: deque[Line] = field(default_factory=lambda: deque(maxlen=MOST_LINES))
     unsupported: str | None = None
     shared_files: list[str] = field(default_factory=list)
-    results: dict[int, bytes] = field(default_factory=dict)
+    results: dict[int, list[bytes]] = field(default_factory=dict)
+    unhandled: list[str] = field(default_factory=list)
     has_debugged: bool = False
 
 
@@ -162,7 +164,9 @@ class VirtualSupervisor(Supervisor):
             case (channel.SHARED_FILE, path):
                 self._observed.shared_files.append(path)
             case (channel.RESULT, result):
-                self._observed.results[instance] = result
+                self._observed.results.setdefault(instance, []).append(result)
+            case (channel.UNHANDLED, what) if what not in self._observed.unhandled:
+                self._observed.unhandled.append(what)
             case (channel.STOPPED,):
                 self._observed.has_debugged = True
             case (channel.QUIT,):

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
-from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.application import real_time
 from fencepost.harness.application.arguments import read_time_us
@@ -46,13 +46,25 @@ class _TestCluster(VirtualCluster):
 
     @property
     def endings(self) -> dict[int, Ending]:
-        return {instance: pickle.loads(data) for instance, data in sorted(self.observed.results.items())}
+        """By instance: its first failure that no restart makes up for, or else how its last start has ended."""
+        endings = {instance: list(map(pickle.loads, data)) for instance, data in sorted(self.observed.results.items())}
+        return {
+            instance: next((one for one in own if one.is_assertion or one.is_unhandled), own[-1])
+            for instance, own in endings.items()
+        }
 
     def stop(self, watch: ProgressListener = NO_PROGRESS) -> None:
+        if self._has_ended:
+            return
         super().stop(watch)
         for ending in self.endings.values():
             if ending.is_assertion:
                 self.course.verification = Verification(1, [], is_assertion=True)
+            elif ending.is_unhandled:
+                self.note_failures([f"nothing handled the {ending.error[0]} of a task, a callback or a thread"])
+            elif ending.unreached is not None:
+                words = f"the coroutine was stopped before its assertion at {ending.unreached}; assert after `run`"
+                self.course.gaps.append(Gap(GapKind.NOT_CHECKED, words))
 
 
 @dataclass

@@ -24,6 +24,8 @@ CONNECT = "connect"
 UNSUPPORTED = "unsupported"
 #: (path): it has opened a database, or a file for writing, outside its run's directory.
 SHARED_FILE = "shared file"
+#: (its class and place): an exception has ended a task, a callback or a thread, and nobody has got it.
+UNHANDLED = "unhandled"
 #: (pickle): what a test's coroutine has returned or raised.
 RESULT = "result"
 #: (): it has stopped in the debugger.

@@ -4,6 +4,7 @@ import os
 import select
 import signal
 import socket
+import ssl
 import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
@@ -36,6 +37,22 @@ def install(can_simulate_sqlite: bool) -> None:
     _watch_waiting()
     for timer in (signal.alarm, signal.setitimer):
         redirect(timer, lambda *_: _refuse("a timer that sends a signal"))
+
+
+def refuse_open_connections() -> None:
+    """In a fork, refuse to send on the connections that it has inherited. A pair of sockets has no address."""
+
+    def watched(send: Callable[..., Any]) -> Callable[..., Any]:
+        def sending(own: socket.socket, *given: Any) -> Any:
+            if address := own.getpeername():
+                _on_connect(own, address)
+            return send(own, *given)
+
+        return sending
+
+    for kind in (socket.socket, ssl.SSLSocket):
+        for method in ("send", "sendall"):
+            set_attribute(kind, method, watched(getattr(kind, method)))
 
 
 def _refuse(what: str) -> NoReturn:

@@ -16,7 +16,7 @@ import sys
 import threading
 from collections.abc import Sequence
 
-from . import clocks, connections, debugger, guards, libraries, loop, native, randomness, sqlite, threads
+from . import clocks, connections, debugger, guards, libraries, loop, native, randomness, sqlite, threads, unhandled
 from .channel import REAP, SECOND_PROCESS, VARIABLE, Channel
 from .scheduler import scheduler
 
@@ -37,7 +37,7 @@ def boot() -> None:
 def install() -> bool:
     """Replace the clocks, randomness, threads and event loop. Return whether SQLite's could be replaced too."""
     gc.disable()
-    for part in (clocks, randomness, threads, connections, loop, libraries, debugger):
+    for part in (clocks, randomness, threads, connections, loop, libraries, debugger, unhandled):
         part.install()
     randomness.hash_by_seed(asyncio.Future, concurrent.futures.Future, threading.Thread)
     return sqlite.install()

@@ -1,8 +1,12 @@
 """The fixture `virtual_cluster`."""
 
 import asyncio
+import contextlib
 import os
 import re
+import socket
+import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -18,6 +22,8 @@ pytestmark = [
     pytest.mark.virtual_cluster("orders", brokers=1, controllers=1),
     pytest.mark.filterwarnings("ignore:PYTHONHASHSEED"),
 ]
+#: asyncio logs the exception of a task only when that is collected.
+KEPT: list[asyncio.Task] = []
 
 
 @pytest.fixture(autouse=True)
@@ -53,6 +59,94 @@ def test_an_exception_and_a_run_without_kafka_fail_the_test(virtual_cluster) -> 
         virtual_cluster.run(application)
     with pytest.raises(AssertionError, match="never connected"):
         virtual_cluster.run(asyncio.sleep(1))
+
+
+async def swallow_an_assertion() -> None:
+    with contextlib.suppress(Exception):
+        assert not os.environ
+
+
+async def fail_in_a_task() -> None:
+    async def divide() -> float:
+        return 1 / 0
+
+    KEPT.append(asyncio.create_task(divide()))
+
+
+async def fail_in_a_callback() -> None:
+    asyncio.get_running_loop().call_soon(lambda: 1 / 0)
+
+
+async def fail_in_a_thread() -> None:
+    threading.Thread(target=lambda: 1 / 0).start()
+
+
+async def exit_early() -> None:
+    sys.exit(0)
+    assert not os.environ
+
+
+@pytest.mark.parametrize(
+    ("mistake", "words"),
+    [
+        (swallow_an_assertion, "assert not .*in swallow_an_assertion.*INVALID"),
+        (fail_in_a_task, "ZeroDivisionError.*in divide.*UNKNOWN.*nothing handled"),
+        pytest.param(fail_in_a_callback, "ZeroDivisionError.*UNKNOWN", marks=pytest.mark.soak),
+        pytest.param(fail_in_a_thread, "ZeroDivisionError.*UNKNOWN", marks=pytest.mark.soak),
+        pytest.param(exit_early, "UNKNOWN.*stopped before its assertion", marks=pytest.mark.soak),
+    ],
+)
+def test_a_failure_that_the_coroutine_does_not_raise_fails_the_test(virtual_cluster, mistake, words: str) -> None:
+    async def application(servers: str) -> None:
+        await send(servers)
+        await mistake()
+        await asyncio.sleep(1)
+
+    with pytest.raises(AssertionError, match=f"(?s){words}"):
+        virtual_cluster.run(application)
+
+
+def test_failures_that_are_handled_pass(virtual_cluster) -> None:
+    async def application(servers: str) -> None:
+        with contextlib.suppress(AssertionError):
+            assert not servers
+        await fail_in_a_task()
+        asyncio.get_running_loop().create_future().set_exception(ConnectionError())
+        await send(servers)
+        await asyncio.gather(*KEPT, return_exceptions=True)
+
+    assert not virtual_cluster.run(application).result.data["application"]["notes"]
+
+
+@pytest.mark.soak
+def test_a_service_must_not_be_stopped_before_an_assertion(virtual_cluster, tmp_path: Path) -> None:
+    async def service(servers: str) -> None:
+        if not (started := tmp_path / "started").exists():
+            started.touch()
+            raise ConnectionError
+        options = {"bootstrap_servers": servers, "group_id": "shipping", "auto_offset_reset": "earliest"}
+        async with aiokafka.AIOKafkaConsumer("orders", **options) as consumer:
+            async for record in consumer:
+                assert record.value == b"first"
+
+    async def checked_too_late(servers: str) -> None:
+        await service(servers)
+        assert not servers
+
+    virtual_cluster.run(service, inputs={"orders": ["first"]}, until_caught_up=True, restarts=1)
+    line = checked_too_late.__code__.co_firstlineno + 2
+    with pytest.raises(AssertionError, match=rf"stopped before its assertion at test_fixture.py:{line};"):
+        virtual_cluster.run(checked_too_late, inputs={"orders": ["first"]}, until_caught_up=True)
+
+
+def test_a_connection_that_the_test_has_opened_is_another_service(virtual_cluster) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as service, socket.create_connection(service.getsockname()) as client:
+
+        async def application() -> None:
+            client.sendall(b"order")
+
+        with pytest.raises(AssertionError, match=r"cannot simulate a connection to another service \(127.0.0.1"):
+            virtual_cluster.run(application)
 
 
 @pytest.mark.skipif(os.environ.get("PYTHONHASHSEED") == "0", reason="the hashes are fixed")

@@ -169,3 +169,18 @@ if os.environ.pop("FIRST", None):
 """
     words = ("sh", "-c", f"FIRST=yes {sys.executable} -m app; echo done")
     assert printed(tmp_path, source, words=words) == ["192.0.2.1 1", "192.0.2.1 2", "done"]
+
+
+def test_an_exception_that_nothing_handles_gets_a_note(tmp_path: Path) -> None:
+    source = """
+async def divide(): 1 / 0
+async def main():
+    kept = asyncio.create_task(divide())
+    await asyncio.sleep(100)
+asyncio.run(main())
+"""
+    with started(tmp_path, source) as (cluster, supervisor):
+        supervisor.wait(1)
+    (note,) = cluster.result().data["application"]["notes"]
+    assert note.startswith("ZeroDivisionError at app.py:2 ended a task")
+    assert not cluster.course.failures
