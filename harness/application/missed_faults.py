@@ -1,15 +1,13 @@
 """Finds the faults and scenarios that did not test the application."""
 
-from collections.abc import Sequence
-
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import injected_faults
-from fencepost.harness.application.course import Course
+from fencepost.harness.application.course import OWN_CLIENT_ID, Course
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.harness.application.security import why_shut_out
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
-from fencepost.histories.event import FAULT, INVOKE, Event
+from fencepost.histories.event import FAULT, INVOKE
 from fencepost.histories.vocabulary import AppCommit, AppProduce, EndedEarly
 
 
@@ -30,7 +28,7 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     reasons += [
         f"the scenario {name} did not kill the Kafka client, which went on; start the client's own process"
         for name, indexes in course.scenarios
-        if SCENARIOS[name].kills and faults[indexes[0]]["kind"] == "kill" and _has_survived(events, indexes[0])
+        if SCENARIOS[name].kills and faults[indexes[0]]["kind"] == "kill" and _has_survived(execution, indexes[0])
     ]
     others = (unmet & injected).difference(*(indexes for _, indexes in course.scenarios))
     reasons += [f"fault {index} never reached its until" for index in sorted(others) if "draws" not in faults[index]]
@@ -42,11 +40,16 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
 
 
-def _has_survived(events: Sequence[Event], fault: int) -> bool:
+def _has_survived(execution: WireExecution, fault: int) -> bool:
     """Whether the member or the producer whose request triggered a kill has sent another one under the same id."""
+    events, hosts = execution.recorder.events, [host.node_id for host in execution.hosts]
     kill = next((event for event in events if event.type == FAULT and fault in injected_faults([event])), None)
+    if kill is None:
+        return False
     requests = [event for event in events if event.type == INVOKE and isinstance(event, AppProduce | AppCommit)]
-    before = [event for event in requests if kill is not None and event.index < kill.index]
+    # The feed and the other instances go on, and one of them may have sent the last request before the kill.
+    requests = [one for one in requests if one.client_id != OWN_CLIENT_ID and hosts[one.instance] == kill.node]
+    before = [event for event in requests if event.index < kill.index]
     client = _client_of(before[-1]) if before else None
     return client is not None and any(_client_of(event) == client for event in requests[len(before) :])
 

@@ -38,6 +38,20 @@ async def main():
 
 asyncio.run(main())
 """
+SINK = """\
+import asyncio, os
+from aiokafka import AIOKafkaConsumer
+
+async def main():
+    settings = {"group_id": "sink", "auto_offset_reset": "earliest", "enable_auto_commit": False}
+    async with AIOKafkaConsumer("orders", bootstrap_servers=os.environ["KAFKA_BOOTSTRAP_SERVERS"], **settings) as feed:
+        async for record in feed:
+            with open("ids", "ab") as file:
+                file.write(record.key + b"\\n")
+            await feed.commit()
+
+asyncio.run(main())
+"""
 FAULTS = [
     {"kind": "pause", "at": "2500ms", "duration": "100ms", "target": "node 1"},
     {
@@ -219,3 +233,12 @@ async def main():
 asyncio.run(main())
 """)
     assert result_of(fencepost, *SMALL, "--feed", "orders:0.2/s", "--duration", "5100ms")["verdict"] == "valid"
+
+
+@pytest.mark.soak
+def test_the_feed_is_not_taken_for_a_client_that_has_survived_a_kill(fencepost: Command) -> None:
+    Path("app.py").write_text(SINK)
+    Path("ids").touch()
+    fed = ("--feed", "orders:5/s", "--duration", "2s", "--pipeline", "orders:", "--output-ids", "cat ids")
+    data = result_of(fencepost, *SMALL, *fed, "--allow", "duplicates", "--schedule", "crash-before-commit")
+    assert (data["verdict"], data["application"]["restarts"]) == ("valid", 1), data["evidence"]["gaps"]
