@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
+from fencepost.harness.application.course import OWN_CLIENT_ID
 from fencepost.histories.event import OK, Event
 from fencepost.histories.vocabulary import AppRequest, GroupGeneration
 
@@ -179,7 +180,8 @@ def _has_rebalanced(events: Sequence[Event]) -> bool:
     """Whether the late instance joined a group while another instance still worked."""
     if any(isinstance(event, GroupGeneration) and len(event.members) > 1 for event in events):
         return True
-    instances = [event.instance for event in events if event.type == OK and isinstance(event, AppRequest)]
+    answers = [event for event in events if event.type == OK and isinstance(event, AppRequest)]
+    instances = [event.instance for event in answers if event.client_id != OWN_CLIENT_ID]
     return any(one > other for one, other in pairwise(instances))
 
 

@@ -22,6 +22,7 @@ from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
 from fencepost.harness.property.context import context
 from fencepost.harness.property.examples import defer, note_tested, warn_of
+from fencepost.harness.property.strategies.applications import application_faults
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.virtual.cluster import VirtualCluster
@@ -136,6 +137,8 @@ class CoroutineCluster:
         plan = replace(plan, timeout_us=timeout_us, until_caught_up=until_caught_up)
         given = [faults] if isinstance(faults, str | Mapping) else faults
         run = Run("test", seed, [one.to_data() if isinstance(one, Fault) else one for one in given], is_quiet=True)
+        if run.faults:
+            note_tested(application_faults)
         try:
             with untraced():
                 return _checked(plan, run, time)

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from hypothesis import strategies as st
 
+from fencepost.harness.property.examples import expect
 from fencepost.harness.property.strategies.faults import GeneratedFaults
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
@@ -38,9 +39,12 @@ def application_faults(
     hits += [(kind, "peer") for kind in _OF_INSTANCES if kind in kinds and hit_application]
     durations_us = [*(one for one in _DURATIONS_US if one < longest_us), longest_us]
     fault = st.builds(_fault, *map(st.sampled_from, (hits, _STEPS, _COUNTS, durations_us)))
-    return st.lists(fault, min_size=1, max_size=max_size).map(
-        lambda faults: GeneratedFaults(replace(one, draws=place) for place, one in enumerate(faults))
-    )
+    return st.lists(fault, min_size=1, max_size=max_size).map(_numbered)
+
+
+def _numbered(faults: Sequence[Fault]) -> list[Fault]:
+    expect(application_faults, "the faults of application_faults were not given to virtual_cluster.run")
+    return GeneratedFaults(replace(one, draws=place) for place, one in enumerate(faults))
 
 
 def _fault(hit: tuple[str, str], step: str, count: int, duration_us: int) -> Fault:

@@ -242,3 +242,11 @@ def test_the_feed_is_not_taken_for_a_client_that_has_survived_a_kill(fencepost: 
     fed = ("--feed", "orders:5/s", "--duration", "2s", "--pipeline", "orders:", "--output-ids", "cat ids")
     data = result_of(fencepost, *SMALL, *fed, "--allow", "duplicates", "--schedule", "crash-before-commit")
     assert (data["verdict"], data["application"]["restarts"]) == ("valid", 1), data["evidence"]["gaps"]
+
+
+@pytest.mark.soak
+def test_the_feed_is_not_taken_for_an_instance_in_a_rebalance(fencepost: Command) -> None:
+    first_ends = "            if os.environ['FENCEPOST_INSTANCE'] == '0': os._exit(0)\n            with open"
+    Path("app.py").write_text(SINK.replace("            with open", first_ends))
+    data = result_of(fencepost, *SMALL, "--feed", "orders:2/s", "--duration", "30s", "--schedule", "rebalance")
+    assert data["application"]["missed_scenarios"] == ["rebalance"]

@@ -155,6 +155,21 @@ def test_it_says_that_hashes_differ_between_processes(virtual_cluster) -> None:
         virtual_cluster.run(send)
 
 
+@pytest.mark.soak
+def test_generated_faults_must_be_used(tmp_path: Path) -> None:
+    source = """
+from hypothesis import given, settings
+from fencepost.strategies import application_faults
+
+@settings(max_examples=2)
+@given(faults=application_faults())
+def test_orders(virtual_cluster, faults): pass
+"""
+    done = run_pytest(tmp_path, source)
+    assert done.returncode == 1
+    assert "were not given to virtual_cluster.run" in done.stdout
+
+
 def test_bad_arguments(virtual_cluster) -> None:
     with pytest.raises(InputError, match="is not a coroutine function"):
         virtual_cluster.run("python app.py")
