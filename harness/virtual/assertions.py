@@ -7,7 +7,7 @@ import textwrap
 import traceback
 from collections.abc import Callable, Iterator
 from itertools import takewhile
-from types import CodeType
+from types import CodeType, FrameType
 from typing import Any
 
 from _pytest.assertion import rewrite
@@ -40,8 +40,11 @@ def watch_assertions(on_failure: Callable[[str], None], outermost: CodeType) -> 
         pytest._format_explanation = explain_and_report
 
 
-def assertion_after(code: CodeType, line: int) -> str | None:
-    """Return FILE:LINE of the first `assert` that a function cannot have reached if it has got only to this line."""
+def assertion_after(frame: FrameType, line: int) -> str | None:
+    """Return FILE:LINE of the first `assert` that a function of a test module has not reached by this line."""
+    if not any(value is rewrite for value in frame.f_globals.values()):
+        return None
+    code = frame.f_code
     try:
         (function,) = ast.parse(textwrap.dedent(_source(code))).body
     except (SyntaxError, ValueError):

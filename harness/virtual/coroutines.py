@@ -17,6 +17,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from fencepost.harness.virtual.assertions import assertion_after, watch_assertions
 from fencepost.harness.virtual.guest import channel, frames, guards, start, unhandled
+from fencepost.harness.virtual.guest.patching import set_attribute
 from fencepost.harness.virtual.guest.scheduler import scheduler
 from fencepost.harness.virtual.launch import Child, Descriptors
 
@@ -89,10 +90,7 @@ def _ending(application: Application, servers: str) -> Ending:
         work: Any = application
         if callable(work):
             work = work(servers) if inspect.signature(work).parameters else work()
-        if inspect.iscoroutine(work):
-            unhandled.on_termination.append(
-                lambda: _tell(_stopped([(one, one.f_lineno) for one in [work.cr_frame] if one]))
-            )
+        _watch_for_stop(work)
         return await work
 
     _tell(Ending())  # a new start outdates the end of the last one
@@ -108,10 +106,29 @@ def _ending(application: Application, servers: str) -> Ending:
     return Ending(value)
 
 
+def _watch_for_stop(work: Any) -> None:
+    """A signal and `os._exit` leave no traceback, so say before them where the coroutine is."""
+    real_exit = os._exit
+
+    def tell_place() -> None:
+        stack, waiting = [], work
+        while (frame := getattr(waiting, "cr_frame", None)) is not None:
+            stack.append((frame, frame.f_lineno))
+            waiting = waiting.cr_await
+        _tell(_stopped(stack))
+
+    def tell_and_exit(status: int) -> NoReturn:
+        if status == 0 and getattr(work, "cr_frame", None) is not None:
+            tell_place()
+        real_exit(status)
+
+    unhandled.on_termination.append(tell_place)
+    set_attribute(os, "_exit", tell_and_exit)
+
+
 def _stopped(stack: Iterable[tuple[FrameType, int]]) -> Ending:
     """stack: where it was, with the lines."""
-    later = (assertion_after(frame.f_code, line) for frame, line in stack if frames.is_own(frame.f_code.co_filename))
-    return Ending(unreached=next(filter(None, later), None))
+    return Ending(unreached=next(filter(None, (assertion_after(frame, line) for frame, line in stack)), None))
 
 
 def _raised(error: BaseException) -> Ending:

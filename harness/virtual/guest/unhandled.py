@@ -18,7 +18,7 @@ from .scheduler import scheduler
 
 #: Each gets every such exception.
 on_error: list[Callable[[BaseException], None]] = []
-#: Each is called before a signal that has no handler ends the process.
+#: Each is called before a signal asks the process to end. If it does not, a kill follows without warning.
 on_termination: list[Callable[[], None]] = []
 
 
@@ -42,8 +42,8 @@ def install() -> None:
     def look_and_deliver(number: int) -> None:
         if signal.getsignal(number) == signal.SIG_DFL:
             _look_at_futures()
-            for listener in on_termination:
-                listener()
+        for listener in on_termination:
+            listener()
         deliver(number)
 
     set_attribute(VirtualLoop, "default_exception_handler", note_and_log)

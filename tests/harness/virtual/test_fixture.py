@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import os
 import re
+import signal
 import socket
 import sys
 import threading
@@ -116,6 +117,21 @@ def test_failures_that_are_handled_pass(virtual_cluster) -> None:
         await asyncio.gather(*KEPT, return_exceptions=True)
 
     assert not virtual_cluster.run(application).result.data["application"]["notes"]
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("how", ["exits", "ignores SIGTERM"])
+def test_an_end_without_a_traceback_does_not_hide_an_assertion(virtual_cluster, how: str) -> None:
+    async def application(servers: str) -> None:
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, print)
+        await send(servers)
+        if how == "exits":
+            os._exit(0)
+        await asyncio.Event().wait()
+        assert not servers
+
+    with pytest.raises(AssertionError, match="stopped before its assertion"):
+        virtual_cluster.run(application, until_caught_up=True)
 
 
 @pytest.mark.soak
