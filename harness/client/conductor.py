@@ -2,6 +2,7 @@
 
 The faults of the seed come first. Then every role must go on twice: once without any fault, and once while a broker
 stays down. If the seed has left a broker down, that part is first. Otherwise the conductor kills one.
+If none of the seed's faults has happened, that broker then returns, so that there is a fault to recover from.
 """
 
 from collections.abc import Sequence
@@ -127,7 +128,7 @@ class Conductor:
             return False
         if period.outage is not None:
             self._has_failed_over = True
-            return self._has_killed or self._heal()
+            return (self._has_killed and len(reports.wire.faults) > 1) or self._heal()
         if self._has_failed_over or not (self._facts.can_fail_over and self._facts.has_faults):
             return True
         if not self._has_replicas(spare=1):

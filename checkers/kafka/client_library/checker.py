@@ -5,6 +5,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.client_library.consumer import compare_consumers
@@ -72,7 +73,9 @@ class ClientLibrary(BaseChecker):
                 if self._facts.instances(role) and self._has_kept_the_protocol(role):
                     self._check_role(role, self._end)
         # A violation or a gap ends a run early, and is the reason why the rest was not checked.
-        for rule in () if self.gaps or self.violations else GUARANTEES:
+        # A run that all faults have missed gets its gap from the suite, by which a campaign leaves it out.
+        is_missed = self.header.get("scheduled_faults") and not self._reports.wire.faults
+        for rule in () if self.gaps or self.violations or is_missed else GUARANTEES:
             role, title, _ = GUARANTEES[rule]
             if rule.name not in self._compared and self._applies(rule):
                 self.gap(f"{rule.name} was not checked ({role}: {title}), because the driver reported nothing for it")
@@ -165,11 +168,12 @@ class ClientLibrary(BaseChecker):
     def _check_progress(self, role: Role) -> None:
         found = periods(self._reports, self._facts.serving, self._facts.checked_us)
         last = {(RECOVERS if one.outage is None else FAILS_OVER)[role]: one for one in found}
+        first_fault_us = min((one.event.time_us for one in self._reports.wire.faults.values()), default=NEVER)
         for rule, period in last.items():
             standing = Standing(self._reports, role, period)
             if standing.stall is not None:
                 self._on_stall(rule, standing, standing.stall)
-            elif standing.is_done and self._applies(rule):
+            elif standing.is_done and self._applies(rule) and first_fault_us <= period.start_us:
                 self._compared[rule.name] = 1
             elif period.end_us - period.start_us >= standing.limit_us and not standing.is_done and not standing.waits:
                 self.gap(

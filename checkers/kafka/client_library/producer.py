@@ -47,7 +47,8 @@ def compare_producer(reports: Reports) -> Comparison:
         losses = find_losses(partition)
         result.gaps += [f"{partition.key}: {why}" for why in losses.unchecked]
         result.compared.update(dict.fromkeys((rules.LOST_SEND, rules.DUPLICATE_SEND), len(losses.compared)))
-        result.compared.update(dict.fromkeys((rules.SEND_OFFSET, rules.SEND_ORDER), len(losses.compared)))
+        result.compared[rules.SEND_ORDER] += len(losses.compared)
+        result.compared[rules.SEND_OFFSET] += sum(send.offset is not None for send in losses.compared)
         found.append((rules.LOST_SEND, _lost(partition, [one.send for one in losses.lost])))
         found.append((rules.SEND_OFFSET, _misplaced(partition, log)))
         found.append((rules.SEND_ORDER, find_reordered(partition, log, reports.wire)))

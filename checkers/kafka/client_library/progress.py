@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.progress import end_of, limit_us
 from fencepost.checkers.kafka.application.requests import Window
-from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, INPUT, PRODUCED, partitions_of
+from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, INPUT, OUTPUT, PRODUCED, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Call, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.kafka.guarantees.traffic import Send
@@ -41,13 +41,17 @@ class Period(NamedTuple):
 
 
 class Wait(NamedTuple):
-    """Something that a role has not done. event: the one that shows what is due. instance: None for all of the role."""
+    """Something that a role has not done. event: the one that shows what is due. instance: None for all of the role.
+
+    doubt: why another role may be the cause.
+    """
 
     since_us: int
     what: str
     event: Event
     instance: Instance | None = None
     key: str | None = None
+    doubt: str | None = None
 
 
 def periods(reports: Reports, serving: Sequence[tuple[int, bool]], now_us: int) -> list[Period]:
@@ -93,7 +97,7 @@ class Standing:
         return not self.waits and not self.lacks_input and all(one.alive_us for one in self.instances)
 
     def why_not_the_library(self, wait: Wait) -> str | None:
-        """Return why the driver or the machine may be the cause of a stall."""
+        """Return why the driver, the machine or another role may be the cause of a stall."""
         end_us = self.period.end_us
         for instance in self.instances if wait.instance is None else [wait.instance]:
             signs = bisect_left(instance.alive_us, end_us) - bisect_left(instance.alive_us, end_us - self.limit_us)
@@ -101,7 +105,7 @@ class Standing:
                 return "the driver did not print `alive` each second, so it or the machine may have stood still"
             if not any(self._is_open(call) or call.begin.time_us > end_us - _IDLE_US for call in instance.calls):
                 return "the driver had stopped calling its library"
-        return None
+        return wait.doubt
 
     def _is_open(self, call: Call) -> bool:
         return call.begin.time_us <= self.period.end_us and (call.end is None or call.end.time_us > self.period.end_us)
@@ -157,6 +161,19 @@ class Standing:
                 commits = self._reports.partition(key).commits.get(GROUPS[self.role], ())
                 steps["the group did not commit"] = [(one.offset, one.event.time_us) for one in commits]
             yield from filter(None, (self._behind(goal, key, words, own) for words, own in steps.items()))
+        if self.role is Role.CONSUMER:
+            yield from filter(None, map(self._behind_transactions, partitions_of(OUTPUT)))
+
+    def _behind_transactions(self, key: str) -> Wait | None:
+        """Only here must a consumer pass markers and aborted records. A record is due once a fetch has brought it."""
+        goal = self._first_write(key)
+        wait = goal and self._behind(goal, key, "no consumer returned", self._reports.advances[key])
+        if goal is None or wait is None:
+            return None
+        fetches_us = (read.answer.time_us for read in self._reports.partition(key).reads if goal.offset in read.offsets)
+        if (fetched_us := next(fetches_us, None)) is None or fetched_us > self.period.end_us:
+            return wait._replace(doubt="it did not fetch them, and an open transaction may have held them back")
+        return wait._replace(since_us=max(wait.since_us, fetched_us))
 
     def _first_write(self, key: str) -> Send | None:
         start_us, end_us, _ = self.period

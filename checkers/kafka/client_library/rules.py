@@ -20,6 +20,7 @@ class Feature(StrEnum):
     PRODUCER = "producer"
     IDEMPOTENCE = "idempotence"
     ORDERING = "ordering"
+    SEND_OFFSETS = "send_offsets"
     CONSUMER = "consumer"
     COMMIT_RESULTS = "commit_results"
     TRANSACTIONS = "transactions"
@@ -80,7 +81,7 @@ def _progress(role: Role) -> dict[Rule, Guarantee]:
 
 GUARANTEES: dict[Rule, Guarantee] = {
     LOST_SEND: Guarantee(Role.PRODUCER, "a successful send is in the log"),
-    SEND_OFFSET: Guarantee(Role.PRODUCER, "at the reported offset"),
+    SEND_OFFSET: Guarantee(Role.PRODUCER, "at the reported offset", (Feature.SEND_OFFSETS,)),
     DUPLICATE_SEND: Guarantee(Role.PRODUCER, "once", (Feature.IDEMPOTENCE,)),
     SEND_ORDER: Guarantee(Role.PRODUCER, "in order", (Feature.IDEMPOTENCE, Feature.ORDERING)),
     **_progress(Role.PRODUCER),

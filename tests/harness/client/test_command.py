@@ -14,6 +14,7 @@ from command_line import Command, in_process
 from locations import ROOT
 
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
+from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
 from fencepost.harness.application import live_cluster
 from fencepost.harness.application.instances import Command as DriverCommand
 from fencepost.harness.application.plan import Run
@@ -64,6 +65,7 @@ def result_of(library: str, *faults: object, seed: int = 2, **cluster: object):
         ("yes", "the line 'y' is not a JSON object"),
         (STARTS.replace('"1"', '"1", "unsupported": ["producer", "consumer"]'), "nothing to test"),
         (ONLY_DESCRIBES + "exit 0", "exited with code 0"),
+        (ONLY_DESCRIBES + "echo wrong hunter2 >&2; exit 3", "exited with code 3"),
         (ONLY_DESCRIBES + "kill -SEGV $$", "was ended by signal 11"),
         (ONLY_DESCRIBES + "yes", "broke the protocol"),
         (ONLY_DESCRIBES + "sleep 60", "did not work as a producer"),
@@ -118,6 +120,20 @@ def test_a_run_checks_every_guarantee_and_its_history_gives_the_same_verdict(
     assert {row["result"] for row in result.data["guarantees"]} == {"held"}
     assert "ProducerFailsOver    held in 1 run" in result.words()
     assert [fencepost(command, result.data["run_directory"])[0] for command in ("check", "replay")] == [0, 0]
+
+
+@pytest.mark.soak
+def test_without_another_fault_the_library_recovers_from_the_broker_that_stayed_down() -> None:
+    result = result_of("confluent-kafka")
+    assert result.verdict == "valid", result.words()
+    assert {row["result"] for row in result.data["guarantees"]} == {"held"}
+
+
+@pytest.mark.soak
+def test_a_run_without_any_fault_has_the_gap_by_which_a_campaign_leaves_it_out() -> None:
+    never = {"kind": "kill", "at_point": {"point": "application:producing", "count": 10**6}, "target": "here"}
+    result = result_of("confluent-kafka", never | {"duration": "1s", "draws": 1}, brokers=1)
+    assert result.run.evidence.reasons == [NO_FAULT_INJECTED], result.words()
 
 
 @pytest.mark.soak

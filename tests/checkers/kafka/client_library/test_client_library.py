@@ -32,6 +32,16 @@ def aborted_output() -> DriverRun:
     return run
 
 
+def behind_a_transaction() -> DriverRun:
+    """After a fault, the consumer has gone on with its other topics, and `output` has got a committed record."""
+    run = DriverRun("consumer").call("run", True).told(-1, "output-0").fault().consume_new()
+    return run.produce("a", to="output-0", transactional=True).end(True)
+
+
+def fetched(run: DriverRun) -> DriverRun:
+    return run.ask("app-fetch", "output-0", offset=0, read_committed=True, batches=[["b0", 0, 1]])
+
+
 def commit_line(run: DriverRun, offset: int, success: bool = True) -> DriverRun:
     return run.say("commit", offsets={"fed-0": offset}, success=success)
 
@@ -81,6 +91,7 @@ VIOLATIONS = [
     (failing(producer().fault()), ["ProducerRecovers"], "OutOfOrderSequenceNumber"),
     (failing(producer().stay_down()), ["ProducerFailsOver"], "while broker 1 stayed down: no send to produced-2"),
     (DriverRun("consumer").fault().consume_new(partitions=0).poll(LATE_S), ["ConsumerRecovers"], "no consumer"),
+    (fetched(behind_a_transaction()).wait(LATE_S), ["ConsumerRecovers"], "the records of output-0"),
     (consumer().call("close").fault().wait(LATE_S), ["ConsumerRecovers"], "close was called"),
     (consumer().call("run", True).stay_down().consume_new(partitions=0).wait(LATE_S), ["ConsumerFailsOver"], "fed-0"),
     (DriverRun("pipeline").fault().consume_new("input", 2).poll(LATE_S), ["PipelineRecovers"], "records of input-2"),
@@ -103,7 +114,7 @@ def test_every_rule_has_a_violation_above() -> None:
     ("run", "unsupported", "rule"),
     [
         (producer().send("abc").write("b").answer("b", 0).write("a").answer("a", error="timeout"), [], "SendOrder"),
-        (producer().send("a").write("a").answer("a"), [], "SendOffset"),
+        (producer().send("a").write("a").answer("a"), [], "NoLostSend"),
         (producer().send("a").write("a").kill().answer("a", 0), [], "NoLostSend"),
         (producer().send("ab").write("ba").answer("b", 0).answer("a", 1), ["ordering"], "NoLostSend"),
         (producer().send("a").write("a", 0, INFO).write("a").answer("a", 1), ["idempotence"], "SendOffset"),
@@ -120,6 +131,7 @@ def test_every_rule_has_a_violation_above() -> None:
         (pipeline().copy("ab", "t", "aborted", False).copy("ab", "u"), [], "AbortedInvisible"),
         (pipeline().copy("a", "t", reported=None).copy("b", "u"), [], "CopiedOnce"),
         (DriverRun("consumer").call("run", True).fault().consume_new().wait(LATE_S), [], "ConsumerRecovers"),
+        (fetched(behind_a_transaction().wait(LATE_S)).returns(0, key="output-0"), [], "ConsumerRecovers"),
         (DriverRun("pipeline").stay_down().consume_new("input").poll(LATE_S), [], "PipelineFailsOver"),
     ],
 )
@@ -156,6 +168,10 @@ def hanging() -> DriverRun:
         (producer().deliver("a").write("b"), {}, "1 record of no producer_send"),
         (producer().send("a").write("aa", producer=None).answer("a"), {}, "did not use idempotence"),
         (producer().send("a").write("a", state=None).answer("a", 0), {}, "The cluster is at fault"),
+        (behind_a_transaction().wait(LATE_S), {}, "an open transaction may have held them back"),
+        (fetched(behind_a_transaction().wait(LATE_S)).wait(1), {}, "ConsumerRecovers was not checked"),
+        (producer().send("a").write("a").answer("a"), {}, "SendOffset was not checked"),
+        (everywhere(everywhere(producer(), "abc").stay_down(), "def"), {}, "ProducerRecovers was not checked"),
         (consumer(), {}, "NoSkippedRecord was not checked"),
     ],
 )
@@ -185,3 +201,10 @@ def test_a_run_is_valid_only_with_both_kinds_of_progress() -> None:
     assert everywhere(recovered().stay_down(), "def").result(unsupported=["consumer"]).verdict == "valid"
     assert recovered().result(unsupported=["consumer"]).verdict == "unknown"
     assert recovered().result(unsupported=["consumer"], can_fail_over=False).verdict == "valid"
+
+
+def test_a_library_may_lack_the_offsets_of_its_sends() -> None:
+    result = (
+        producer().send("a").write("a").answer("a").result(unsupported=["consumer", "send_offsets"], has_faults=False)
+    )
+    assert result.verdict == "valid"
