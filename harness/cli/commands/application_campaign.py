@@ -64,6 +64,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
     refusals = _refusals(done, reference.result)
     if page is not None:
         _print_campaign(page, done, reference.result, notes, refusals, report)
+        campaign_output.print_last_details(page, done, options["verbose"])
     reduced: dict[str, Reduced] = {}
     if done.count("invalid") and not done.interrupted:
         with Progress() as watch:
@@ -161,7 +162,6 @@ def _print_campaign(
     unchecked = [outcome.extra["not_checked"] for outcome in campaign.outcomes.values() if outcome.extra]
     never = [phrase for phrase in next(iter(unchecked), ()) if all(phrase in others for others in unchecked)]
     output.print_detail(page, "not checked", ["; ".join(never)] if never else [])
-    campaign_output.print_early_end(page, campaign)
 
 
 def _print_end(page: Printer, campaign: Campaign, reduced: Mapping[str, Reduced]) -> None:

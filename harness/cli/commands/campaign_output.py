@@ -95,20 +95,26 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
     ends = sorted(coverage.migrations.items())
     detail("migration", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
     detail("downtime", outage_lines(campaign.away.to_data(), verbose, cluster_under_test(spec).times_divided_by))
+    print_last_details(page, campaign, verbose)
+
+
+def print_last_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
+    """Print the expected losses, the skipped faults, the digest, and what has cut the campaign short."""
+    detail = partial(output.print_detail, page)
     if verbose:
         losses = ((outcome.seed, loss) for outcome in campaign.all_outcomes() for loss in outcome.excused)
         output.print_excused(page, ({**one, "message": f"seed {seed}: {one['message']}"} for seed, one in losses), True)
     else:
         output.print_excused_counts(page, campaign.expected_losses)
-    if verbose or spec.faults is not None:
-        detail("skipped", skip_counts(coverage.skips))
+    if verbose or campaign.config.spec.faults is not None:
+        detail("skipped", skip_counts(campaign.coverage.skips))
     if verbose:
         detail("digest", [campaign.digest])
         detail("summary", [str(campaign.summary)] if campaign.summary is not None else [])
-    print_early_end(page, campaign)
+    _print_early_end(page, campaign)
 
 
-def print_early_end(page: Printer, campaign: Campaign) -> None:
+def _print_early_end(page: Printer, campaign: Campaign) -> None:
     """Print what has cut the campaign short, if anything has."""
     if campaign.deaths:
         page.line(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")

@@ -115,6 +115,16 @@ with socket.create_connection((host, int(port))) as connection:
     assert notes == [("in the run without faults", "900"), ("in 1 of 2 runs", "901")]
 
 
+@pytest.mark.soak
+def test_a_verbose_campaign_says_which_faults_were_skipped(fencepost: Command) -> None:
+    kill = {"kind": "kill", "at_point": {"point": "application:producing"}, "target": "node 1", "duration": "1s"}
+    Path("twice.json").write_text(json.dumps([kill, kill]))
+    options = ("--runs", 1, "--topic", "orders:1", "--schedule", "twice.json", "--verbose")
+    code, out, _ = fencepost("exec", *options, *program(PRODUCER, "true"))
+    assert code == 2
+    assert {"skipped", "digest"} <= {line.partition(" ")[0] for line in out.splitlines()}, out
+
+
 def test_a_command_that_ends_before_its_feed_is_unknown(fencepost: Command) -> None:
     code, data = executed(fencepost, "--feed", "orders:5/s", *program(STUCK.replace("time.sleep(600)", "")))
     assert (code, "ended while --feed was still writing" in str(data["gaps"])) == (2, True)
