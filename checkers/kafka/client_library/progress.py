@@ -166,9 +166,8 @@ class Standing:
 
     def _behind_transactions(self, key: str) -> Wait | None:
         """Only here must a consumer pass markers and aborted records. A record is due once a fetch has brought it."""
-        goal = self._first_write(key)
-        wait = goal and self._behind(goal, key, "no consumer returned", self._reports.advances[key])
-        if goal is None or wait is None:
+        goal, steps = self._first_write(key), self._reports.advances[key]
+        if goal is None or (wait := self._behind(goal, key, "no consumer returned", steps)) is None:
             return None
         fetches_us = (read.answer.time_us for read in self._reports.partition(key).reads if goal.offset in read.offsets)
         if (fetched_us := next(fetches_us, None)) is None or fetched_us > self.period.end_us:
