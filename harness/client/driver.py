@@ -2,11 +2,13 @@
 
 import json
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
 from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import WATCH_S, LiveCluster
+from fencepost.harness.application.output_tail import PASSWORDS, printed_forms
 from fencepost.harness.client.jobs import Job, describing_job, jobs_of
 from fencepost.harness.client.protocol import Library, Line, ProtocolError
 
@@ -34,6 +36,18 @@ def secrets_in(properties: Mapping[str, str]) -> list[str]:
     return [value for name, value in properties.items() if value and any(one in name.lower() for one in _SECRET_NAMES)]
 
 
+@contextmanager
+def hiding_secrets(properties: Mapping[str, str]) -> Iterator[None]:
+    """Keep these properties' secrets out of what is kept of a driver's output, as those of `--user` are."""
+    forms = [form for secret in secrets_in(properties) for form in printed_forms(secret)]
+    PASSWORDS.extend(forms)
+    try:
+        yield
+    finally:
+        for form in forms:
+            PASSWORDS.remove(form)
+
+
 def describe(words: Sequence[str], properties: Mapping[str, str], limit_s: float = _DESCRIBE_S) -> Library:
     """Start the driver as in a run, and return what its first line says.
 
@@ -46,7 +60,7 @@ def describe(words: Sequence[str], properties: Mapping[str, str], limit_s: float
         variables=environments([describing_job(properties)]),
         listener=lambda _, more: lines.extend([] if lines else filter(bytes.strip, more)),
     )
-    with LiveCluster(brokers=1) as cluster:
+    with hiding_secrets(properties), LiveCluster(brokers=1) as cluster:
         supervisor = cluster.supervise(command)
         for _ in range(max(1, round(min(limit_s, _DESCRIBE_S) / WATCH_S))):
             if supervisor.wait(WATCH_S) or lines:

@@ -14,7 +14,7 @@ from fencepost.harness.application.plan import Feed, Plan, Run
 from fencepost.harness.application.series import NO_FAULTS
 from fencepost.harness.application.verdict import ApplicationResult, without_checker
 from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
-from fencepost.harness.client.driver import environments, secrets_in
+from fencepost.harness.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.client.evidence import Evidence
 from fencepost.harness.client.jobs import Job, jobs_of
 from fencepost.harness.client.protocol import Library, Translator
@@ -60,7 +60,7 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     """Run the driver once in all its roles, and check it. Raises InputError."""
     assert isinstance(plan, ClientPlan)
     jobs = jobs_of(run.seed, plan.library.unsupported, plan.properties, is_plain=run.name == NO_FAULTS)
-    with plan.new_cluster(run._replace(instances=len(jobs)), watch) as cluster:
+    with hiding_secrets(plan.properties), plan.new_cluster(run._replace(instances=len(jobs)), watch) as cluster:
         plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
         jobs = [job | {"properties": plan.properties} for job in jobs]
         watch.begin("running")
