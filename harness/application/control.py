@@ -17,7 +17,7 @@ from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 
-_MOST_FAULTS, _MOST_NOTES = 100, 5
+_MOST_FAULTS, _MOST_GAPS = 100, 100
 
 Locked = Callable[[], AbstractContextManager[WireExecution]]
 
@@ -44,7 +44,7 @@ class Controlled(Protocol):
 def routes_of(cluster: Controlled, locked: Locked) -> Routes:
     """Return the requests. locked: holds the cluster's run."""
     return {
-        ("POST", "/faults"): partial(_inject_or_note, cluster, threading.Lock()),
+        ("POST", "/faults"): partial(_inject_or_record_gap, cluster, threading.Lock()),
         ("DELETE", "/faults"): partial(_heal, cluster),
         ("GET", "/brokers"): partial(_read, locked, brokers_of),
         ("GET", "/partitions"): partial(_read, locked, partitions_of),
@@ -53,25 +53,17 @@ def routes_of(cluster: Controlled, locked: Locked) -> Routes:
     }
 
 
-def _inject_or_note(cluster: Controlled, one_at_a_time: threading.Lock, body: str) -> dict[str, Any]:
-    """An error of HTTP is easy to overlook, so the verdict shows it too.
-
-    A valid fault that could not happen is a gap, until the same request succeeds.
-    """
+def _inject_or_record_gap(cluster: Controlled, one_at_a_time: threading.Lock, body: str) -> dict[str, Any]:
+    """An error of HTTP is easy to overlook, so a refused fault is a gap until the same request succeeds."""
     course = cluster.course
     missed = f"the control port was asked for {' '.join(body.split())!r:.200}, and "
     with one_at_a_time:
         earlier = [gap for gap in course.gaps if gap.message.startswith(missed)]
         try:
             answer = _inject(cluster, body)
-        except SkippedFaultError as error:
-            if not earlier:
-                course.gaps.append(Gap(GapKind.FAULT_MISSED, f"{missed}{error}"))
-            raise
         except InputError as error:
-            note = f"the control port refused a fault: {error.lines()[0]:.200}"
-            if note not in course.notes and len(course.notes) < _MOST_NOTES:
-                course.notes.append(note)
+            if not earlier and len(course.gaps) < _MOST_GAPS:
+                course.gaps.append(Gap(GapKind.FAULT_MISSED, f"{missed}{error.lines()[0]:.200}"))
             raise
         for gap in earlier:
             course.gaps.remove(gap)

@@ -133,9 +133,11 @@ def test_a_fault_that_could_not_happen_is_a_gap_until_it_is_repeated(cluster: Li
     assert (data["verdict"], [fault in gap for gap in data["evidence"]["gaps"]]) == ("unknown", [True])
     kafka(cluster, 1, "metadata", 1, topics=[{"name": "later"}])
     cluster.server.skip(2_000_000)
-    assert [ask(url, "POST", "/faults", one)[0] for one in (fault, "kil broker 1")] == [200, 400]
-    cluster.assert_valid()
-    assert "the control port refused a fault: 'kil'" in cluster.result().words()
+    assert ask(url, "POST", "/faults", fault)[0] == 200
+    assert not any(fault in gap for gap in ask(url, "GET", "/verdict")[1]["evidence"]["gaps"])
+    assert ask(url, "POST", "/faults", "kil broker 1")[0] == 400
+    assert cluster.result().verdict == "unknown"
+    assert "asked for 'kil broker 1'" in cluster.result().words()
 
 
 def test_no_verdict_so_far_is_valid_after_the_application_has_failed(cluster: LiveCluster) -> None:
@@ -221,7 +223,9 @@ def test_a_malformed_request_closes_only_its_own_connection(cluster: LiveCluster
     check()
     assert not cluster.has_unchecked_faults
     write(cluster)
-    cluster.assert_valid()
+    data = cluster.result().data
+    assert not data["violations"]
+    assert all("the control port was asked for" in gap for gap in data["evidence"]["gaps"])
 
 
 def test_the_cluster_command_prints_its_addresses_as_one_line(tmp_path: Path) -> None:
