@@ -53,6 +53,7 @@ ARGUMENTS = {
     "campaign": ("--seeds", "1", "--duration", "1s", "--jobs", "1"),
     "exec": ("--", "true"),
     "cluster": (),
+    "client": ("aiokafka",),
     "advise": (),
     "report": (RUN,),
     "check": (RUN,),
