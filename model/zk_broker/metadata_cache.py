@@ -7,7 +7,7 @@ by one. The cache knows which brokers are alive, but not their epochs.
 
 from typing import Any
 
-from fencepost.histories.acl_patterns import PREFIXED
+from fencepost.histories.acl_patterns import covers
 from fencepost.model.broker.controller_channel import ControllerLocator
 from fencepost.model.metadata.image import BrokerRegistration, MetadataImage, PartitionRegistration, Undo
 from fencepost.model.metadata.records import NO_LEADER
@@ -74,9 +74,16 @@ class MetadataCache(MetadataImage):
         return [self.partitions.get((topic_id, index), _UNKNOWN_PARTITION) for index in range(count)]
 
     def acls_offset(self, resource_type: str, resource_name: str) -> int:
-        """Return the offset after the last transaction that wrote cached ACLs of the resource, or of a pattern."""
-        offsets = self._acls_offsets
-        return max(offsets.get((resource_type, resource_name), 0), offsets.get((resource_type, "*"), 0))
+        """Return the offset after the last transaction that wrote cached ACLs of the resource, or of a pattern.
+
+        It is 0 if one of these znodes was deleted, because a broker does not learn which transaction did that.
+        """
+        offsets = [
+            offset
+            for (type_, pattern), offset in self._acls_offsets.items()
+            if type_ == resource_type and covers(pattern, resource_name)
+        ]
+        return max(offsets, default=0) if all(offsets) else 0
 
     def _set(self, table: str, key: Any, value: Any, undo: list[Undo] | None) -> None:
         """Set a row, without the digest and the change tracking that only a KRaft image needs."""
@@ -173,5 +180,4 @@ class MetadataCache(MetadataImage):
             self._set("acls", acl, None, None)
         for acl in entries:
             self._set("acls", acl, True, None)
-        offsets, key = self._acls_offsets, (resource_type, "*") if resource_name.endswith(PREFIXED) else resource
-        offsets[key] = max(offsets.get(key, 0) if key[1] == "*" else 0, offset_of(zxid + 1))
+        self._acls_offsets[resource] = offset_of(zxid + 1)

@@ -6,7 +6,8 @@ still lets User:client2 write to orders.
 Each `authorised` event has the metadata offset that the broker had applied. The checker evaluates the ACLs that were
 committed at that offset. If no controller has reported that offset yet, the check waits until one does.
 
-Resources without any ACL are not checked, because allow.everyone.if.no.acl.found decides for them.
+Resources without any ACL are not checked, because allow.everyone.if.no.acl.found decides for them. In ZooKeeper
+mode, neither are those whose name or pattern has lost its last ACL: the broker does not know when that happened.
 """
 
 from bisect import bisect_left
