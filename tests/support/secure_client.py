@@ -63,8 +63,8 @@ def with_kafka_python(mechanism: str) -> list[bytes]:
         producer.send("orders", value).get()
     producer.close()
     consumer = KafkaConsumer("orders", **arguments(mechanism), group_id="billing", auto_offset_reset="earliest")
-    while len(read) < len(VALUES):
-        read += [one.value for records in consumer.poll(100).values() for one in records]
+    while len(read) < len(VALUES):  # a poll that times out during a rejoin loses the assignment
+        read += [one.value for records in consumer.poll(120_000).values() for one in records]
     consumer.close()
     return read
 

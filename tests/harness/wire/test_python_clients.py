@@ -112,7 +112,8 @@ def with_kafka_python(servers: str) -> list[Sent]:
     consumer = KafkaConsumer(
         "orders", **common, group_id="g", auto_offset_reset="earliest", max_partition_fetch_bytes=FETCH_BYTES
     )
-    read = until_all_are_read(lambda: as_sent(consumer.poll(100)))
+    # kafka-python 3.0.13 loses its assignment if a poll times out during a rejoin (see bugs-found-in-clients.md).
+    read = until_all_are_read(lambda: as_sent(consumer.poll(TIMEOUT_S * 1000)))
     consumer.close()
     return read
 

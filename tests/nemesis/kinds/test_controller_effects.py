@@ -34,12 +34,13 @@ FAULTS: dict[str, dict[str, Any]] = {
 
 
 @cache
-def run_with(kind: str | None) -> RunResult:
+def run_with(kind: str | None, shortcuts: bool = True) -> RunResult:
     """A short run with one fault, or with none."""
     faults: list[dict[str, Any]] = []
     if kind is not None:
         faults = [{"kind": kind, "at_us": BEGIN_US, "duration_us": LENGTH_US, **FAULTS[kind]}]
-    return run(RunSpec(seed=3, shape=Shape(3, 3, 2), duration_us=DURATION_US, faults=faults))
+    properties = {} if shortcuts else {"fencepost.shortcuts": "false"}
+    return run(RunSpec(seed=3, shape=Shape(3, 3, 2), duration_us=DURATION_US, faults=faults, properties=properties))
 
 
 def count_during_fault(result: RunResult, f: str) -> int:
@@ -90,8 +91,13 @@ def test_the_fault_has_a_description(kind: str) -> None:
     ],
 )
 def test_the_cluster_shows_it(kind: str, observed: str) -> None:
-    assert count_during_fault(run_with(None), observed) == 0
-    assert count_during_fault(run_with(kind), observed) > 0
+    """A follower notices a jump of its clock only if something wakes it before the next response to its fetch.
+
+    That is mostly the leader's BeginQuorumEpoch, which a shortcut leaves out.
+    """
+    shortcuts = kind not in ("clock-skew", "clock-jump")
+    assert count_during_fault(run_with(None, shortcuts), observed) == 0
+    assert count_during_fault(run_with(kind, shortcuts), observed) > 0
 
 
 def test_a_periodic_fault_hits_more_than_once() -> None:
