@@ -6,10 +6,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.wire.broker.api import OWN_CLIENT_ID as OWN_CLIENT_ID
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
+from fencepost.histories.vocabulary import OWN_CLIENT_ID
 
 #: topic -> the (key, value) of its committed records, partition after partition
 Outputs = dict[str, list[tuple[bytes | None, bytes | None]]]

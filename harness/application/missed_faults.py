@@ -2,13 +2,13 @@
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import injected_faults
-from fencepost.harness.application.course import OWN_CLIENT_ID, Course
+from fencepost.harness.application.course import Course
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.harness.application.security import why_shut_out
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.event import FAULT, INVOKE
-from fencepost.histories.vocabulary import AppCommit, AppProduce, EndedEarly
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppProduce, EndedEarly
 
 
 def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], list[Gap]]:

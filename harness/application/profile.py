@@ -4,11 +4,11 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from fencepost.harness.application.course import OWN_CLIENT_ID
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.vocabulary import (
+    OWN_CLIENT_ID,
     AppAssignment,
     AppCommit,
     AppEndTransaction,

@@ -4,9 +4,8 @@ from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from fencepost.harness.application.course import OWN_CLIENT_ID
 from fencepost.histories.event import OK, Event
-from fencepost.histories.vocabulary import AppRequest, GroupGeneration
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppRequest, GroupGeneration
 
 Faults = list[dict[str, Any]]
 #: The longest wait for a timeout of the application, such as its session timeout.

@@ -13,11 +13,11 @@ from functools import partial
 from typing import NamedTuple, TypeVar
 
 from fencepost.harness.application.cluster_server import ClusterServer
-from fencepost.harness.wire.broker.api import OWN_CLIENT_ID
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
 from fencepost.harness.wire.codec.schemas import error_codes
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
+from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.nemesis.core.targets import is_topic
 

@@ -12,7 +12,7 @@ from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
-from fencepost.harness.application.course import OWN_CLIENT_ID, Course, Outputs, final_header
+from fencepost.harness.application.course import Course, Outputs, final_header
 from fencepost.harness.application.missed_faults import missed_faults
 from fencepost.harness.application.records import disagreement, keys_of, outputs_of
 from fencepost.harness.report.writing import CheckedRun, write_report
@@ -28,7 +28,7 @@ from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.plurals import count
 from fencepost.histories.store import RECORDING, RunWriter
-from fencepost.histories.vocabulary import AppCommit, AppProduce
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppProduce
 
 #: The fields of a violation that hold the application's own text.
 _PRIVATE = ("keys", "output")

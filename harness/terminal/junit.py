@@ -7,10 +7,10 @@ The notes that the terminal shows are in the `system-out` of their case.
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
+from html import escape
 from pathlib import Path
 from typing import Any, NamedTuple
 from xml.etree.ElementTree import Element, SubElement, tostring
-from xml.sax.saxutils import quoteattr
 
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
 from fencepost.harness.terminal.notes import expected_losses, notes_of
@@ -97,7 +97,7 @@ def write_junit(path: Path | None, command: str, cases: Callable[[], Iterable[Ca
     )
     with output_file(path, JUNIT, _OPTION) as file:
         file.write(
-            f'<?xml version="1.0" encoding="utf-8"?>\n<testsuites>\n<testsuite name={quoteattr(suite)} {totals}>\n'
+            f'<?xml version="1.0" encoding="utf-8"?>\n<testsuites>\n<testsuite name="{escape(suite)}" {totals}>\n'
         )
         file.writelines(f"{tostring(_element(case, command), encoding='unicode')}\n" for case in cases())
         file.write("</testsuite>\n</testsuites>\n")

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Protocol
 
-from fencepost.harness.wire.broker.api import OWN_CLIENT_ID, MalformedFrame, RequestFrame, ResponseFrame, request_frames
+from fencepost.harness.wire.broker.api import MalformedFrame, RequestFrame, ResponseFrame, request_frames
 from fencepost.harness.wire.broker.call import report_point
 from fencepost.harness.wire.broker.denials import Denials
 from fencepost.harness.wire.broker.faults import ProtocolFaults
@@ -21,6 +21,7 @@ from fencepost.harness.wire.codec.writer import response_frame
 from fencepost.harness.wire.requests.offsets import COMMITS
 from fencepost.harness.wire.security.vault import API_VERSIONS
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.kernel.connection import Connection
 

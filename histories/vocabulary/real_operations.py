@@ -10,6 +10,9 @@ from fencepost.histories.vocabulary.declaration import (
     Section,
 )
 
+#: The client id under which Fencepost writes for a test. These requests are not the application's.
+OWN_CLIENT_ID = "fencepost-input"
+
 
 class AppRequest(Operation, section=Section.APPLICATION_OPERATIONS, key="group"):
     """Each attempt at a request of a real application is an operation, as the application's host sees it."""

@@ -12,6 +12,7 @@ from fencepost.harness.wire.broker.shared import Session, SharedContext
 from fencepost.harness.wire.codec.reader import Header, Message
 from fencepost.harness.wire.codec.schemas import schema_name
 from fencepost.harness.wire.codec.writer import Values
+from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.client.classification import ADMINISTRATION
 from fencepost.model.protocol import errors as protocol_errors
 
@@ -20,8 +21,6 @@ Handler = TypeVar("Handler", bound=Callable[[Any], None])
 #: The key and the value of an operation.
 Described = tuple[str, dict[str, Any]]
 
-#: The client id under which Fencepost writes for a test. These requests are not the application's.
-OWN_CLIENT_ID = "fencepost-input"
 #: mode -> the release of Kafka whose versions of the requests are offered
 RELEASES = {"kraft": "4.1", "zk": "3.9"}
 #: The APIs whose messages have other names in the model.
