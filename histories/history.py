@@ -55,8 +55,9 @@ def write_history(file: IO[str], header: dict[str, Any], events: Sequence[Event]
     file.write(_line({"end": {"events": len(events), "digest": written, "header_digest": _header_digest(header)}}))
 
 
-def read_history(path: Path) -> History:
+def read_history(path: Path | str) -> History:
     """Read a history file. Raises HistoryError if it cannot be read."""
+    path = Path(path)
     try:
         with path.open("rb") as start:
             encoding = encoding_of(start.read(3))

@@ -63,7 +63,7 @@ def test_lines_are_plain_ascii_json(stored):
 
 def test_a_history_without_its_end_is_unfinished(stored):
     stored.write_text("".join(stored.read_text().splitlines(keepends=True)[:-1]))
-    history = read_history(stored)
+    history = read_history(str(stored))
     assert not history.finished
     assert history.events == some_events()
     assert history.notes[0].startswith("unfinished")
