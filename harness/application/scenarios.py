@@ -5,7 +5,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from fencepost.histories.event import OK, Event
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppRequest, GroupGeneration
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppFetchOffsets, AppRequest, GroupGeneration, Injected
 
 Faults = list[dict[str, Any]]
 #: The longest wait for a timeout of the application, such as its session timeout.
@@ -184,6 +184,21 @@ def _has_rebalanced(events: Sequence[Event]) -> bool:
     return any(one > other for one, other in pairwise(instances))
 
 
+def _has_passed_a_consumer(events: Sequence[Event]) -> bool:
+    """Whether a consumer resumed before the log's start. A commit on its way can prevent that."""
+    starts: dict[str, int] = {}
+    for event in events:
+        if isinstance(event, Injected) and event.f == "retention" and not event.error:
+            starts.update(event.log_starts)
+        elif (
+            isinstance(event, AppFetchOffsets)
+            and event.type == OK
+            and any(max(0, offset) < starts.get(key, 0) for key, offset in event.offsets.items())
+        ):
+            return True
+    return False
+
+
 SCENARIOS = {
     "lost-ack": Scenario(
         "A write is appended, and its acknowledgement is lost.",
@@ -274,6 +289,7 @@ SCENARIOS = {
         "An instance is down while retention deletes half of the records that it has yet to commit.",
         "commit an offset while it has several records of a partition left",
         _retention,
+        has_happened=_has_passed_a_consumer,
         aftermath_us=2_000_000,
         requires=COMMITTING,
         kills=True,

@@ -14,6 +14,8 @@ from command_line import Command, in_process
 
 from fencepost.harness.application import instances
 from fencepost.harness.application import live_cluster as live_clusters
+from fencepost.harness.application.scenarios import SCENARIOS
+from fencepost.histories.event import Event
 
 pytest.importorskip("confluent_kafka")
 
@@ -193,10 +195,19 @@ def test_a_fed_pipeline_survives(fencepost: Command, scenario: str) -> None:
     assert (code, data["application"]["checked"][-1]) == (0, "pipeline orders:invoices (40 records, --expect each)")
 
 
+@pytest.mark.parametrize(("committed", "has_happened"), [(0, True), (1, False), (-1, True)])
+def test_retention_has_happened_only_if_it_has_passed_the_committed_offset(committed: int, has_happened: bool) -> None:
+    events = [
+        Event(0, 0, "fault", "retention", value={"log_starts": {"orders-0": 1}}),
+        Event(1, 1, "ok", "app-fetch-offsets", 1, key="billing", value={"offsets": {"orders-0": committed}}),
+    ]
+    assert SCENARIOS["retention"].has_happened(events) is has_happened
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize(("reset", "code"), [("earliest", 0), ("latest", 1)])
 def test_retention_excuses_only_the_deleted_records(fencepost: Command, reset: str, code: int) -> None:
-    options = ("--feed", "orders:5/s", "--duration", "15s", "--schedule", "retention")
+    options = ("--feed", "orders:25/s", "--duration", "12s", "--schedule", "retention")
     found, data = executed(fencepost, *AS_PIPELINE, *options, *program(PIPELINE, reset))
     assert (found, "Set auto.offset.reset=earliest" in str(data["violations"])) == (code, bool(code))
     assert "that retention deleted" in str(data["application"]["not_checked"])
