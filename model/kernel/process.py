@@ -95,9 +95,6 @@ class Process:
             """Monotonic time."""
             return self.scheduler.now_us
 
-    else:
-        now_us = property(attrgetter("scheduler.now_us"))  # the most frequent call of a run; this form needs no frame
-
     @property
     def wall_us(self) -> int:
         """Wall-clock time, which may be skewed and may jump."""
@@ -130,6 +127,11 @@ class Process:
     def end_stream(self, connection: Any) -> None:
         """Handle the end of a stream that a client had opened."""
         raise NotImplementedError
+
+
+if not TYPE_CHECKING:
+    # The most frequent call of a run; this form needs no frame. Python 3.14's `dataclass` refuses it in the class body.
+    Process.now_us = property(attrgetter("scheduler.now_us"))
 
 
 class WorkQueue:
