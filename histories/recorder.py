@@ -11,7 +11,7 @@ from typing import Any
 
 from fencepost.histories.event import CLASSES, FAULT, OBSERVE, Event
 
-_encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=True, sort_keys=True, allow_nan=False).encode
+_encode = json.JSONEncoder(separators=(",", ":"), check_circular=False, sort_keys=True, allow_nan=False).encode
 
 Subscriber = Callable[[Event], None]
 

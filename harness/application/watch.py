@@ -27,6 +27,8 @@ _ENDLESS_US = 3_600_000_000
 _SHARE = 0.1
 #: In virtual time it looks after this long, and later for each event of the history.
 _VIRTUAL_S, _EVENT_S = 0.9, 0.0001
+#: If only a stall could end the run, it looks so many times less often.
+_RARER = 10
 
 
 class Status(NamedTuple):
@@ -68,7 +70,9 @@ class ProgressWatch:
             self._status = self._assess(progress, group, has_all_logs, next_fault_us)
             # In virtual time, when it looks must not depend on the machine.
             real_s = (self._server.monotonic_s() - began_s) / _SHARE
-            self._next_s = began_s + (real_s if self._server.is_real_time else _VIRTUAL_S + self._events * _EVENT_S)
+            is_awaited = self._course.must_catch_up or self._course.is_service
+            virtual_s = (_VIRTUAL_S + self._events * _EVENT_S) * (1 if is_awaited else _RARER)
+            self._next_s = began_s + (real_s if self._server.is_real_time else virtual_s)
         return self._status
 
     def _read(self, execution: WireExecution) -> bool:

@@ -69,6 +69,7 @@ class VirtualServer:
 
     def __init__(self, spec: WireSpec) -> None:
         self.execution = WireExecution(spec)
+        self._scheduler = self.execution.cluster.simulation.scheduler
         self.lag = Lag()
         self.error: Exception | None = None
         self._output = self.execution.gateway.output = list[tuple[int, bytes | None]]()
@@ -86,7 +87,7 @@ class VirtualServer:
     @property
     def now_us(self) -> int:
         """The virtual time."""
-        return self.execution.cluster.now_us
+        return self._scheduler.now_us
 
     def time_ms(self) -> int:
         """Return the wall clock that the application sees."""
@@ -255,14 +256,16 @@ class VirtualServer:
             self._settle()
             if until():
                 return
-            first = min((one for one in self._guests if not one.is_paused), key=lambda one: one.due_us, default=None)
-            if first is not None and first.due_us <= self.now_us:
+            now_us, first, due_us = self.now_us, None, _NEVER_US
+            for guest in self._guests:
+                if guest.due_us < due_us and not guest.is_paused:
+                    first, due_us = guest, guest.due_us
+            if first is not None and due_us <= now_us:
                 self._step(first)
-            elif sleeper := next((one for one in self._sleepers if one.is_due(self.now_us)), None):
+            elif self._sleepers and (sleeper := next((one for one in self._sleepers if one.is_due(now_us)), None)):
                 sleeper.resume()
-            elif self.now_us < end_us:
-                ends_us = (one.end_us for one in self._sleepers if one.is_alive())
-                self._run_cluster(min(end_us, _NEVER_US if first is None else first.due_us, *ends_us))
+            elif now_us < end_us:
+                self._run_cluster(min(end_us, due_us, *[one.end_us for one in self._sleepers if one.is_alive()]))
             else:
                 return
 
@@ -275,11 +278,12 @@ class VirtualServer:
                 self._close_all(guest)
             for watcher in self.watchers:
                 watcher()
-        self._pass_on_output()
+        if self._output:
+            self._pass_on_output()
 
     def _run_cluster(self, end_us: int) -> None:
         """Run up to this time, or until a process is affected."""
-        scheduler, output = self.execution.cluster.simulation.scheduler, self._output
+        scheduler, output = self._scheduler, self._output
         while (next_us := scheduler.next_us) < end_us:
             scheduler.run_until(next_us)
             if output or self._is_disturbed:

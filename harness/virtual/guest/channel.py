@@ -1,6 +1,7 @@
 """The messages between a process of the application and the host. Each is a tuple that begins with its kind."""
 
 import marshal
+import select
 import socket
 import struct
 from collections.abc import Sequence
@@ -71,12 +72,23 @@ class Channel:
     def __init__(self, end: socket.socket, takes_descriptors: bool = False) -> None:
         self.socket, self._takes_descriptors = end, takes_descriptors
         self.descriptors: list[int] = []
-        self._unread = bytearray()
+        self._unread, self._unsent = bytearray(), bytearray()
+        self._readable = select.poll()
+        self._readable.register(end, select.POLLIN)
+
+    def add(self, *message: Any) -> None:
+        """Keep a message for the next `send` or `flush`. Each write wakes the other process, which is costly."""
+        body = marshal.dumps(message, _FORMAT)
+        self._unsent += _LENGTH.pack(len(body)) + body
 
     def send(self, *message: Any, descriptors: Sequence[int] = ()) -> None:
         """Send a message. Raises OSError if the other end has gone."""
-        body = marshal.dumps(message, _FORMAT)
-        data = _LENGTH.pack(len(body)) + body
+        self.add(*message)
+        self.flush(descriptors)
+
+    def flush(self, descriptors: Sequence[int] = ()) -> None:
+        """Send the messages that were kept. Raises OSError if the other end has gone."""
+        data, self._unsent = self._unsent, bytearray()
         if descriptors:
             data = data[socket.send_fds(self.socket, [data], descriptors) :]
         if data:
@@ -85,6 +97,8 @@ class Channel:
     def receive(self) -> Message:
         """Wait for the next message. Raises EOFError if the other end has gone."""
         while (message := self.take()) is None:
+            if self.socket.gettimeout() is None:
+                self._readable.poll()  # Linux would wake a blocked `recv` also when the other end reads
             self.read()
         return message
 

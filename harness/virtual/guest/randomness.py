@@ -40,11 +40,10 @@ def hash_by_seed(*kinds: type) -> None:
     """Give the objects of these types a hash from the seed. By default it is their address, which orders their sets."""
 
     def seeded_hash(one: Any) -> int:
-        try:
-            return one._fencepost_hash  # type: ignore[no-any-return]
-        except AttributeError:
-            one._fencepost_hash = value = _hashes.getrandbits(60)
-            return value
+        value: int | None = getattr(one, "_fencepost_hash", None)
+        if value is None:
+            value = one._fencepost_hash = _hashes.getrandbits(60)
+        return value
 
     for kind in kinds:
         set_attribute(kind, "__hash__", seeded_hash)

@@ -56,22 +56,29 @@ class Scheduler:
         return str(seed)
 
     def send(self, *message: Any) -> None:
-        """Send the host a message on which it has to act."""
+        """Send the host a message on which it has to act. It leaves when the process waits or ends."""
         self.has_sent = True
-        self.tell(*message)
+        if self._host is not None:
+            self._host.add(*message)
 
     def tell(self, *message: Any) -> None:
-        """Send the host a message that has no effect on the run."""
+        """Send the host a message at once."""
+        if self._host is not None:
+            self._host.add(*message)
+            self.flush()
+
+    def flush(self) -> None:
+        """Let the messages of `send` leave now."""
         if self._host is not None:
             try:
-                self._host.send(*message)
+                self._host.flush()
             except OSError:
                 os._exit(1)
 
     def refuse(self, what: str, has_place: bool = False) -> NoReturn:
         """End the process, because it does what cannot be simulated. An exception could be caught and ignored."""
         stack = [(frame.f_code.co_filename, frame.f_lineno) for frame in frames.callers()]
-        self.send(channel.UNSUPPORTED, what if has_place else what + frames.place(stack))
+        self.tell(channel.UNSUPPORTED, what if has_place else what + frames.place(stack))
         os._exit(1)
 
     def refusing(self, what: str) -> Callable[..., NoReturn]:
@@ -152,7 +159,7 @@ class Scheduler:
             self.handlers[kind](*fields)
 
     def _ask(self, *message: Any) -> channel.Message:
-        self.send(*message)
+        self.tell(*message)
         with contextlib.suppress(EOFError):
             if self._host is not None:
                 return self._host.receive()

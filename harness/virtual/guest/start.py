@@ -1,6 +1,7 @@
 """Puts a process into the simulation."""
 
 import asyncio
+import atexit
 import concurrent.futures
 import contextlib
 import faulthandler
@@ -14,10 +15,13 @@ import signal
 import socket
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
 
 from . import clocks, connections, debugger, guards, libraries, loop, native, randomness, sqlite, threads, unhandled
 from .channel import REAP, SECOND_PROCESS, VARIABLE, Channel
+from .patching import original, redirect
 from .scheduler import scheduler
 
 
@@ -61,8 +65,21 @@ def attach(channel: int, stack: int, can_simulate_sqlite: bool) -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     randomness.seed(scheduler.attach(Channel(_Unclosed(fileno=channel))))
+    _flush_before_end()
     randomness.seed_process_id()
     guards.install(can_simulate_sqlite)
+
+
+def _flush_before_end() -> None:
+    """As with a real socket, what the process has written arrives even if it then ends or kills itself."""
+
+    def flush_and_call(function: Callable[..., Any], *given: Any, **named: Any) -> Any:
+        scheduler.flush()
+        return function(*given, **named)
+
+    atexit.register(scheduler.flush)
+    for function in (os._exit, os.abort, os.kill, os.killpg, os.execv, os.execve, signal.raise_signal):
+        redirect(function, partial(flush_and_call, original(function)))
 
 
 class _Unclosed(socket.socket):

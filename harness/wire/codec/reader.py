@@ -8,16 +8,13 @@ import struct
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
-from fencepost.harness.wire.codec.schemas import REQUEST, STRUCT, Field, schema
+from fencepost.harness.wire.codec.schemas import NUMBERS, REQUEST, STRUCT, Field, schema
 
 #: The most array elements and tagged fields in one request.
 MAX_ELEMENTS = 100_000
 MAX_STRING_BYTES = 0x7FFF
 NO_UUID = bytes(16)
-_INTEGERS = {"int8": "b", "int16": "h", "uint16": "H", "int32": "i", "int64": "q"}
-_TIMES = {"timedelta_i32": "i", "timedelta_i64": "q", "datetime_i64": "q"}
-_FORMATS = {**_INTEGERS, **_TIMES, "float64": "d", "bool": "?"}
-NUMBERS = {kind: struct.Struct(f">{code}") for kind, code in _FORMATS.items()}
+_HEADER = struct.Struct(">hhi")
 
 
 class MalformedError(Exception):
@@ -54,7 +51,8 @@ class Reader:
 
     def header(self) -> Header:
         """Read the part of a request's header that all versions share."""
-        return Header(self.number("int16"), self.number("int16"), self.number("int32"), self.string() or "")
+        api_key, version, correlation_id = _HEADER.unpack(self._take(_HEADER.size))
+        return Header(api_key, version, correlation_id, self.string() or "")
 
     def request(self, api: str, version: int) -> Message:
         """Read the rest of the header, and the request."""
@@ -113,7 +111,10 @@ class Reader:
         message = Message()
         values = message.__dict__
         for field in fields:
-            values[field.name] = self._field(field) if field.tag is None else field.default
+            if (number := field.number) is not None:
+                (values[field.name],) = number.unpack(self._take(number.size))
+            else:
+                values[field.name] = self._field(field) if field.tag is None else field.default
         if self.is_flexible:
             self._tagged_fields(fields, values)
         return message

@@ -6,6 +6,7 @@ unknown tagged fields, which a broker must skip.
 
 import dataclasses
 import importlib
+import struct
 import sys
 import types
 import typing
@@ -17,16 +18,22 @@ from fencepost.histories.errors import InputError
 
 REQUEST, RESPONSE = "request", "response"
 STRUCT = "struct"
+_INTEGERS = {"int8": "b", "int16": "h", "uint16": "H", "int32": "i", "int64": "q"}
+_TIMES = {"timedelta_i32": "i", "timedelta_i64": "q", "datetime_i64": "q"}
+_FORMATS = {**_INTEGERS, **_TIMES, "float64": "d", "bool": "?"}
+NUMBERS = {kind: struct.Struct(f">{code}") for kind, code in _FORMATS.items()}
 
 _ZEROS: dict[str, Any] = {"string": "", "bytes": b"", "records": b"", "bool": False, "uuid": None, "error_code": None}
 _HYPOTHESIS = "hypothesis.strategies"
 
 
-class Field(NamedTuple):
+@dataclasses.dataclass(frozen=True, slots=True)
+class Field:
     """One field of a message.
 
     kind: Kafka's type in kio's words, such as `int32` or `timedelta_i32`; `STRUCT` if the field has `fields`.
     tag: the number of a tagged field (KIP-482), else None.
+    number: its layout if it is one number without a tag, as most fields are.
     """
 
     name: str
@@ -36,6 +43,7 @@ class Field(NamedTuple):
     is_nullable: bool
     tag: int | None
     default: Any
+    number: struct.Struct | None
 
 
 class Schema(NamedTuple):
@@ -139,4 +147,6 @@ def _field(item: "dataclasses.Field[Any]") -> Field:
         default = -1
     elif kind in (STRUCT, "error_code") or default is dataclasses.MISSING:
         default = () if is_array else None if is_nullable or fields else _ZEROS.get(kind, 0)
-    return Field(item.name, kind, fields, is_array, is_nullable, item.metadata.get("tag"), default)
+    tag = item.metadata.get("tag")
+    number = NUMBERS.get(kind) if tag is None and not is_array else None
+    return Field(item.name, kind, fields, is_array, is_nullable, tag, default, number)

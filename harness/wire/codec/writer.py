@@ -6,10 +6,12 @@ that begins with `_` is no field, but a note for the operations that the request
 """
 
 from collections.abc import Mapping
+from functools import cache
 from typing import Any
 
-from fencepost.harness.wire.codec.reader import MAX_STRING_BYTES, NO_UUID, NUMBERS, Header, MalformedError
+from fencepost.harness.wire.codec.reader import MAX_STRING_BYTES, NO_UUID, Header, MalformedError
 from fencepost.harness.wire.codec.schemas import (
+    NUMBERS,
     REQUEST,
     RESPONSE,
     STRUCT,
@@ -32,10 +34,17 @@ def without(values: Values, *names: str) -> dict[str, Any]:
 
 def check_fields(api: str, values: Values, path: tuple[str, ...] = ()) -> None:
     """Raise LookupError if the values have a field that no version of the response has."""
-    for name, value in values.items():
-        if not name.startswith("_") and (field := response_field(api, (*path, name))).fields and value:
-            for part in value if field.is_array else (value,):
+    for name, is_array in _nested_fields(api, path, *values):
+        if value := values[name]:
+            for part in value if is_array else (value,):
                 check_fields(api, part, (*path, name))
+
+
+@cache
+def _nested_fields(api: str, path: tuple[str, ...], *names: str) -> list[tuple[str, bool]]:
+    """Return those of these fields that have fields of their own, and whether each is an array. Raises LookupError."""
+    fields = [response_field(api, (*path, name)) for name in names if not name.startswith("_")]
+    return [(field.name, field.is_array) for field in fields if field.fields]
 
 
 def response_frame(api: str, version: int, correlation_id: int, values: Values) -> bytes:
@@ -76,7 +85,9 @@ def _struct(out: bytearray, fields: tuple[Field, ...], values: Values, is_flexib
     tagged = []
     for field in fields:
         value = values.get(field.name, field.default)
-        if field.tag is None:
+        if field.number is not None:
+            out += field.number.pack(value)
+        elif field.tag is None:
             _field(out, field, value, is_flexible)
         elif value != field.default:
             tagged.append((field.tag, field, value))

@@ -149,6 +149,20 @@ def test_exit_codes(tmp_path: Path, source: str, failures: list[str]) -> None:
     assert cluster.course.failures == [f"the command failed: instance 0 {how}" for how in failures]
 
 
+@pytest.mark.parametrize("end", ["os._exit(0)", "os.kill(os.getpid(), signal.SIGKILL)"])
+def test_a_write_arrives_although_the_process_ends_at_once(tmp_path: Path, end: str) -> None:
+    source = f"""
+async def main():
+    _, writer = await asyncio.open_connection(*SERVERS.split(":"))
+    writer.write(bytes.fromhex("0000000a 0012 0000 00000001 0000"))
+    {end}
+asyncio.run(main())
+"""
+    with started(tmp_path, source) as (cluster, supervisor):
+        supervisor.wait(1)
+    assert cluster.course.used_apis == {"api_versions"}
+
+
 def test_a_library_that_can_do_without_uvloop_does_not_get_it(tmp_path: Path) -> None:
     source = """
 try: exec("import uvloop", {"__name__": "faststream.cli"})
