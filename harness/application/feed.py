@@ -12,7 +12,8 @@ from fencepost.histories.errors import InputError
 
 #: The ids of each feed begin at a multiple of this, so that they differ from those of a setup and of other feeds.
 _ID_STEP = 100_000_000
-_TICK_S = 0.1
+#: A faster feed writes batches.
+_LEAST_TICK_S, _MOST_TICK_S = 0.1, 0.5
 
 
 def fed_record(feed: int, number: int) -> ClientRecord:
@@ -48,8 +49,9 @@ class Feeder:
 
     def _run(self) -> None:
         began_s, elapsed_us, written = self._server.monotonic_s(), 0, [0] * len(self._feeds)
+        tick_s = min(_MOST_TICK_S, max(_LEAST_TICK_S, 1 / max((feed.per_second for feed in self._feeds), default=1)))
         while self._feeds and elapsed_us < self._duration_us and not self._is_over.is_set():
-            self._server.sleep(_TICK_S)
+            self._server.sleep(tick_s)
             elapsed_us = min(self._duration_us, round((self._server.monotonic_s() - began_s) * 1_000_000))
             for index, feed in enumerate(self._feeds):
                 numbers, written[index] = range(written[index], feed.due(elapsed_us)), feed.due(elapsed_us)

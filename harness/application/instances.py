@@ -28,7 +28,8 @@ from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
-_POLL_S = 0.02
+#: The end of a process is noticed within this time. Each look costs CPU, which many runs at once lack.
+_POLL_S = 0.1
 #: After SIGTERM, a process has this long to end.
 _STOP_S = 10
 RUN_DIR = "FENCEPOST_RUN_DIR"
@@ -254,6 +255,7 @@ class RealSupervisor(Supervisor):
         self._mark = secrets.token_hex(8)
         self._tail = OutputTail(command.output, command.guard)
         self._lines: dict[int, LinePipe] = {}
+        self._is_due, self._is_over = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="fencepost supervisor", daemon=True)
         self._watchdog = subprocess.Popen(
             ["/bin/sh", "-c", _WATCHDOG],
@@ -282,15 +284,13 @@ class RealSupervisor(Supervisor):
             raise KeyboardInterrupt
 
     def wait(self, limit_s: float) -> bool:
-        deadline = time.monotonic() + limit_s
-        while not self.has_ended and time.monotonic() < deadline:
-            time.sleep(_POLL_S)
-        return self.has_ended
+        return self._is_over.wait(min(limit_s, threading.TIMEOUT_MAX))
 
     def close(self) -> None:
         with _uninterrupted():
             with self._server.locked():
                 self._is_closing = True
+            self._is_due.set()
             if self._thread.is_alive():
                 self._thread.join()
             self._end_processes()
@@ -301,8 +301,16 @@ class RealSupervisor(Supervisor):
 
     def _run(self) -> None:
         while not (self._is_closing or self.has_ended):
-            time.sleep(_POLL_S)
+            self._is_due.wait(_POLL_S)
+            self._is_due.clear()
             self._look()
+        if self.has_ended:
+            self._is_over.set()
+
+    def _on_event(self, event: Event) -> None:
+        super()._on_event(event)
+        if event.f == "node-started":
+            self._is_due.set()
 
     def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
         is_alone = len(self._instances) == 1 and self._command.output is not None

@@ -32,7 +32,7 @@ _PRODUCE, _METADATA, _INIT_PRODUCER_ID = (0, 3), (3, 1), (22, 0)
 NOW_MS = -1
 _NULL_STRING = struct.pack(">h", -1)
 _BATCH_RECORDS, _BATCH_BYTES = 1_000, 500_000
-_ATTEMPT_S, _BACKOFF_S, _PATIENCE_S = 5, 0.05, 60
+_ATTEMPT_S, _BACKOFF_S, _PATIENCE_S = 5, 0.2, 60
 #: No retry helps against these errors.
 _FINAL_ERRORS = (
     "MESSAGE_TOO_LARGE",

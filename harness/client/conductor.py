@@ -1,7 +1,7 @@
 """Leads one run with a driver, in real or in virtual time. It has no clock, socket or pipe of its own.
 
 The faults of the seed come first. Then every role must go on twice: once without any fault, and once while a broker
-stays down. If the seed has left a broker down, that part is first. Otherwise the conductor kills one.
+stays down. If the seed has left a broker down, that part is first. Otherwise the conductor stops one.
 If none of the seed's faults has happened, that broker then returns, so that there is a fault to recover from.
 """
 
@@ -27,7 +27,7 @@ from fencepost.model.kernel.randomness import Stream
 
 #: The drivers work for so long without a fault, in all. Generated faults wait for their steps in this time.
 #: The shorter time is enough once all faults have begun.
-WORK_US, _LEAST_WORK_US = 15_000_000, 5_000_000
+WORK_US, _LEAST_WORK_US = 10_000_000, 4_000_000
 #: Generated faults end after this time, because those that wait for steps delay each other.
 _MOST_FAULTS_US = 60_000_000
 UNTIL_HEALED_US = 86_400_000_000
@@ -53,11 +53,12 @@ class Conductor:
         header = {**execution.header, "application": running_facts(execution, course, self._healed_us)}
         header["client"] = asdict(self._facts)
         self._reports = Reports(header, SharedState(header, Policy(header)))
-        self._victim = Stream(seed, "the broker that stays down").choice(list(execution.cluster.brokers))
+        draw = Stream(seed, "the broker that stays down")
+        self._victim, self._how = draw.choice(list(execution.cluster.brokers)), draw.choice(("kill", "shutdown"))
         self._begun: set[int | None] = set()
         self._lines = [0] * len(facts.roles)
         self._events, self._began_us = 0, execution.cluster.now_us
-        self._has_failed_over = self._has_killed = False
+        self._has_failed_over = self._has_stopped = False
         self.words, self.shortfall = "waiting for the driver to start", ""
 
     # --- the driver ---------------------------------------------------------------------------------------------------
@@ -128,15 +129,15 @@ class Conductor:
             return False
         if period.outage is not None:
             self._has_failed_over = True
-            return (self._has_killed and len(reports.wire.faults) > 1) or self._heal()
+            return (self._has_stopped and len(reports.wire.faults) > 1) or self._heal()
         if self._has_failed_over or not (self._facts.can_fail_over and self._facts.has_faults):
             return True
         if not self._has_replicas(spare=1):
-            return is_late and self._give_up("the cluster's replicas had not caught up, so no broker was killed")
+            return is_late and self._give_up("the cluster's replicas had not caught up, so no broker was stopped")
         self._heal()
-        self._has_killed = True
-        kill = {"kind": "kill", "at": "1ms", "target": f"node {self._victim}", "duration_us": UNTIL_HEALED_US}
-        self._execution.inject([kill])
+        self._has_stopped = True
+        stop = {"kind": self._how, "at": "1ms", "target": f"node {self._victim}", "duration_us": UNTIL_HEALED_US}
+        self._execution.inject([stop])
         return False
 
     def _wait_for_cluster(self, now_us: int) -> bool:
@@ -155,8 +156,8 @@ class Conductor:
         ends_us = [
             one.event.time_us if is_outage(one, self._reports) else end_of(one, wire) for one in wire.faults.values()
         ]
-        waiting = () if self._healed_us and not self._has_killed else (self._execution.spec.faults or ())
-        timed = waiting[-1:] if self._has_killed else waiting
+        waiting = () if self._healed_us and not self._has_stopped else (self._execution.spec.faults or ())
+        timed = waiting[-1:] if self._has_stopped else waiting
         return max([0, *ends_us, *(fault.get("at_us") or 0 for fault in timed)])
 
     def _heal(self) -> bool:

@@ -12,7 +12,7 @@ Job = dict[str, Any]
 DESCRIBE = "describe"
 #: Two consumers, two pipelines and a producer.
 MOST_INSTANCES = 5
-_STEPS = 100
+_STEPS = 60
 #: Short timeouts keep a run short. The session timeout is the least that brokers allow. A JoinGroup request waits for
 #: up to max.poll.interval.ms, so a consumer's requests may take longer than that.
 _PRODUCER = {"acks": "all", "enable.idempotence": True, "request.timeout.ms": 3000, "reconnect.backoff.max.ms": 1000}
@@ -27,11 +27,11 @@ _CONSUMER = {
     "request.timeout.ms": 7000,
     "reconnect.backoff.max.ms": 1000,
 }
-#: Each is a value and its weight.
-_BURSTS = ((1, 30), (2, 6), (3, 6), (6, 2), (20, 1))
+#: Each is a value and its weight. Requests cost CPU, and bugs need them to overlap: so pauses are short or long.
+_BURSTS = ((1, 30), (2, 8), (3, 4), (6, 2), (20, 1))
 _SIZES = ((0, 20), (30, 50), (300, 20), (3000, 2), (20_000, 1))
-_PAUSES_MS = ((0, 6), (10, 8), (40, 28), (150, 4), (600, 1))
-_POLL_PAUSES_MS = ((20, 2), (200, 5), (400, 3), (800, 1))
+_PAUSES_MS = ((0, 3), (3, 4), (20, 3), (200, 4), (600, 4))
+_POLL_PAUSES_MS = ((20, 2), (400, 3), (700, 3), (1200, 2))
 
 
 def jobs_of(

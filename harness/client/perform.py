@@ -32,7 +32,7 @@ CLUSTER = {
 }
 #: How often a pipeline may give up in one run.
 RESTARTS = 1000
-_FEEDS = {Role.CONSUMER: Feed(FED, 4), Role.PIPELINE: Feed(INPUT, 4)}
+_FEEDS = {Role.CONSUMER: Feed(FED, 3), Role.PIPELINE: Feed(INPUT, 3)}
 _LOOK_S = 0.5
 #: A run that has lost so much time to a busy machine cannot be valid, and only adds to the load.
 _HOPELESS_LAG_US = 45_000_000
