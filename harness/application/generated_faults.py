@@ -92,7 +92,7 @@ def generate_faults(
         outages = [entry for entry in swarm.entries if entry[0].name == _OUTAGE]
         faults += replace(swarm, entries=outages).episode(0)[0] if is_slow and outages else []
         swarm = swarm.narrowed()
-        for number in range(1, 2 if is_slow else 1 + episode_factor * rng.between(2, 7)):
+        for number in range(1, 2 if is_slow else 1 + rng.between(2, 7 * episode_factor)):
             faults += swarm.episode(number)[0]  # the time only makes the names of its faults unique
     return [replace(fault, draws=place).to_data() for place, fault in enumerate(faults)]
 
@@ -145,7 +145,8 @@ class _Episodes:
             ("lost-broker", 7, (CRASH, SILENCE), chain(loses_broker, follows)),
             ("repeated-failure", 2, (CRASH, SILENCE), chain(loses_broker, repeat(steps.hit_again, 1, 2))),
             ("successive-leaders", 2, (CRASH, SILENCE), chain(loses_broker, repeat(steps.depose, 1, 2))),
-            (_OUTAGE, 4, (CRASH, SILENCE), self._outage),
+            (_OUTAGE, 3, (CRASH, SILENCE), self._outage),
+            ("offline-partitions", 4, (CRASH, SILENCE), self._offline),
             ("moving-leaders", 3, (REQUEST,), chain(sometimes(hit(LAG), 1, 2), repeat(steps.hand_over, 1, 3))),
             ("any-faults", 3, tuple(effects), chain(hit(*effects), repeat(steps.follow_up, 0, 2))),
         ]
@@ -211,6 +212,18 @@ class _Episodes:
             faults.append(replace(fault, duration_us=length_us + rng.below(_SESSION_US)))
         return faults
 
+    def _offline(self, context: Context) -> list[Fault]:
+        """The broker that went down first returns first. It serves metadata, but is in no ISR, so it cannot lead."""
+        rng, [first] = self._rng, self._at_step(CRASH, SILENCE)(context)
+        early, *others = rng.shuffled(self._profile.brokers)
+        faults = [replace(first, target={"role": "node", "id": early}, duration_us=_SESSION_US * 5 // 4)]
+        soon = Trigger(FAULT_BEGAN, delay_us=_SESSION_US // 2, after=first.name)
+        length_us = rng.choice(self._timeouts_us) + _SESSION_US + rng.below(_SESSION_US)
+        for broker in others:
+            fault = replace(first, target={"role": "node", "id": broker}, name=context.after(*faults).next_name)
+            faults.append(replace(fault, at_point=soon, duration_us=length_us))
+        return faults
+
     def _answer(self, context: Context) -> list[Fault]:
         """Change what the brokers answer: from a step on, or from the start or the end of the last fault."""
         rng, trigger = self._rng, self.step()
@@ -218,7 +231,8 @@ class _Episodes:
             trigger = Trigger(rng.choice((FAULT_BEGAN, FAULT_ENDED)), after=context.earlier[-1].name)
         duration_us = log_uniform(rng, _SESSION_US // 8, rng.choice(self._timeouts_us) * 3 // 2)
         kind, when, faults = rng.weighted(self._of_protocol), {"at_point": trigger.to_data()}, list[Fault]()
-        for data in protocol_faults(rng, kind, self._profile.apis, self._profile.partitions, when, duration_us):
+        apis, partitions = self._profile.apis, self._profile.partitions
+        for data in protocol_faults(rng, kind, apis, partitions, when, duration_us, trigger.after is not None):
             faults.append(replace(fault_from_data(data, "generated"), name=context.after(*faults).next_name))
         return faults
 

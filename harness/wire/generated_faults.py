@@ -15,6 +15,10 @@ _IDLE_TIMES_US = (20_000, 100_000, 600_000)
 _LIFETIMES_US = (2_000_000, 5_000_000)
 #: The requests that carry records get most errors, because their handling has the most state.
 _WEIGHTS = {"Produce": 4, "Fetch": 2}
+#: After another fault, so do those with which a client finds its brokers and its position again.
+_RECOVERY_WEIGHTS = {"Produce": 4, "Metadata": 4, "FindCoordinator": 4, "OffsetForLeaderEpoch": 2, "OffsetFetch": 2}
+#: An error that is given only a few times waits so long for its request, which may be a rare one.
+_PATIENCE_US = 8_000_000
 
 
 def kafka_errors() -> dict[str, list[tuple[str, bool]]]:
@@ -33,16 +37,19 @@ def protocol_faults(
     partitions: Sequence[str],
     when: Mapping[str, Any],
     duration_us: int,
+    follows_fault: bool = False,
 ) -> list[dict[str, Any]]:
     """Return a fault of one of `PROTOCOL_KINDS` with those that it needs; none if the application cannot meet it.
 
     used: the requests that the application sends, such as `offset_commit`. partitions: those that it uses.
-    when: the field `at_us` or `at_point`.
+    when: the field `at_us` or `at_point`. follows_fault: clients will be recovering from another fault.
     """
     fault = {"kind": kind, **when, "duration_us": duration_us}
     titles = [api.title for _, api in sorted(APIS.items()) if api.name in used]
     if kind == Fail.name:
-        return _failure(rng, fault, titles)
+        # A consumer sends this one only after a leader change, which a run without faults does not have.
+        titles += ["OffsetForLeaderEpoch"] * (follows_fault and "Fetch" in titles)
+        return _failure(rng, fault, titles, _RECOVERY_WEIGHTS if follows_fault else _WEIGHTS)
     if kind == CloseIdle.name:
         return [{**fault, "delay_us": rng.choice(_IDLE_TIMES_US)}]
     if kind == ExpireLogin.name:
@@ -53,14 +60,16 @@ def protocol_faults(
     return [{**fault, "delay_us": rng.choice(_THROTTLES_US), **({"request": request} if request else {})}]
 
 
-def _failure(rng: RandomSource, fault: dict[str, Any], titles: list[str]) -> list[dict[str, Any]]:
+def _failure(
+    rng: RandomSource, fault: dict[str, Any], titles: list[str], weights: Mapping[str, int]
+) -> list[dict[str, Any]]:
     errors = kafka_errors()
-    weighted = [(title, _WEIGHTS.get(title, 1)) for title in titles if title in errors]
+    weighted = [(title, weights.get(title, 1)) for title in titles if title in errors]
     if not weighted:
         return []
     request = rng.weighted(weighted)
     error, is_applied = rng.choice(errors[request])
-    times = {"times": rng.between(1, 3)} if rng.chance(1, 2) else {}
+    times = {"times": rng.between(1, 3), "duration_us": _PATIENCE_US} if rng.chance(1, 2) else {}
     return [{**fault, "request": request, "error": error, "applied": is_applied, "realistic": True, **times}]
 
 

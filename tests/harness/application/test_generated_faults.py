@@ -61,7 +61,7 @@ def test_faults_of_the_protocol_are_generated_for_the_requests_that_it_sends() -
     faults = all_faults()
     assert {fault["kind"] for fault in faults} >= {"fail", "throttle", "stale-metadata", "close-idle"}
     failed = {fault["request"] for fault in faults if fault["kind"] == "fail"}
-    assert {"Produce", "Fetch", "EndTxn"} <= failed <= {"Produce", "Fetch", "Metadata", "TxnOffsetCommit", "EndTxn"}
+    assert failed == {"Produce", "Fetch", "Metadata", "TxnOffsetCommit", "EndTxn", "OffsetForLeaderEpoch"}
 
 
 def test_only_the_steps_that_the_application_takes_are_awaited() -> None:
@@ -74,6 +74,18 @@ def test_some_seeds_outlast_a_long_timeout_and_most_are_short() -> None:
     longest_us = [max(fault["duration_us"] for fault in faults_of(seed)) for seed in range(100)]
     assert 2 < sum(one > 30_000_000 for one in longest_us) < 20
     assert max(longest_us) < 45_000_000
+
+
+def test_some_seeds_bring_back_first_the_broker_that_went_down_first() -> None:
+    def is_offline(early: dict[str, Any], *others: dict[str, Any]) -> bool:
+        brokers = {one.get("target", {}).get("id") for one in (early, *others)}
+        return brokers == {1, 2, 3} and all(
+            one["at_point"].get("after", "") == early.get("name") and one["duration_us"] > early["duration_us"]
+            for one in others
+        )
+
+    schedules = [faults_of(seed, kinds="kill") for seed in range(10)]
+    assert any(is_offline(*faults[place : place + 3]) for faults in schedules for place in range(len(faults)))
 
 
 def test_instances_are_hit_only_if_that_is_allowed() -> None:
