@@ -1,18 +1,24 @@
 """Checks and converts the arguments of `LiveCluster`. All functions raise InputError."""
 
 import re
+import secrets
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.kafka.application.checker import ALLOWANCES
 from fencepost.harness.application.checking_commands import CheckingCommands
-from fencepost.harness.application.course import Course
+from fencepost.harness.application.course import Course, Outputs
+from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.harness.simulation.spec import RunSpec, check_shape
+from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.plurals import count
+from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.checked import GivenProperties, classify_file
 from fencepost.model.configuration.known import RELEASES
 from fencepost.model.configuration.properties_file import PropertyError, read_properties_file
@@ -63,6 +69,13 @@ def as_texts(settings: Mapping[str, object] | None) -> dict[str, str]:
     }
 
 
+def read_topics(topics: Iterable[str] | Mapping[str, int], topic_config: Mapping[str, object] | None) -> list[Topic]:
+    """Read texts as for `--topic`, or a mapping from names to partitions. Raises InputError."""
+    texts = [f"{name}:{number}" for name, number in topics.items()] if isinstance(topics, Mapping) else several(topics)
+    configs = as_texts(topic_config)
+    return [read_topic_argument(text, configs) for text in texts]
+
+
 def read_topic_argument(text: str, configs: dict[str, str]) -> Topic:
     """Read `NAME[:PARTITIONS[:REPLICAS]]`."""
     name, *numbers = text.split(":")
@@ -102,6 +115,49 @@ def read_allowances(allow: Iterable[str]) -> list[str]:
                 f"allow {name!r:.60}: it must be one of {', '.join(ALLOWANCES)}; add :TOPIC to limit it to one topic"
             )
     return names
+
+
+def read_course(
+    pipelines: Iterable[str],
+    expect: str,
+    baseline: Outputs | None,
+    allow: Iterable[str],
+    recover_within: str | float | None,
+) -> Course:
+    """Read what is expected of the application. Raises InputError."""
+    sides, allowances = list(map(read_pipeline, several(pipelines))), read_allowances(allow)
+    within_us = None if recover_within is None else read_time_us("--recover-within", recover_within)
+    return Course(sides, expect, baseline, allowances, within_us)
+
+
+def read_commands(
+    verify: str | None, input_ids: str | None, output_ids: str | None, timeout: str | float, variables: dict[str, str]
+) -> CheckingCommands:
+    """Read the command lines that check the application. Raises InputError."""
+
+    def shell(option: str, text: str | None) -> ShellCommand | None:
+        return None if text is None else ShellCommand(option, text)
+
+    return CheckingCommands(
+        shell("--verify", verify),
+        shell("--input-ids", input_ids),
+        shell("--output-ids", output_ids),
+        read_time_us("--timeout", timeout) / 1_000_000,
+        variables,
+    )
+
+
+def checked_run(run: RunSpec, bugs: Iterable[str]) -> RunSpec:
+    """Return the spec with these known bugs. Raises InputError if its shape or a bug does not fit."""
+    check_shape(run.shape, "the cluster")
+    composer_with(names := tuple(several(bugs)), run.mode)
+    return replace(run, bugs=names)
+
+
+def contents_of(course: Course, key: str) -> ContentSpec:
+    """Return what the history says about the records: hashes with a new salt, and more for the pipelines' topics."""
+    related = (topic for pipeline in course.pipelines for side in pipeline for topic in side.split(","))
+    return ContentSpec(secrets.token_hex(16), key, tuple(filter(None, related)), has_bodies=True)
 
 
 def check_combination(course: Course, commands: CheckingCommands) -> None:

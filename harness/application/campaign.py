@@ -17,8 +17,15 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import DID_NOT_APPLY, CampaignConfig
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.kinds.protocol import CloseIdle, ExpireLogin, StaleMetadata
 
 GENERATED = "generated"
+#: The kinds of fault that only some applications meet.
+_NEEDS = {
+    ExpireLogin.name: "clients that log in (--user)",
+    StaleMetadata.name: "a client that asks for metadata after a leader has changed",
+    CloseIdle.name: "a connection that is idle for a while",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +59,10 @@ class ApplicationSubject:
     def untested(self, runs: int) -> str | None:
         missing = len(self.schedules) - runs
         return f"{missing} of the {len(self.schedules)} schedules were not run; give more runs" if missing > 0 else None
+
+    def advice(self, kinds: Sequence[str]) -> str:
+        needs = [f"{kind} needs {_NEEDS[kind]}" for kind in kinds if kind in _NEEDS]
+        return "; ".join([*needs, "give more --runs, or fewer kinds in --faults (--verbose lists the skipped faults)"])
 
     def run_of(self, seed: int) -> Run:
         """Return the run of a seed."""

@@ -2,56 +2,35 @@
 
 import contextlib
 import copy
-import re
-import secrets
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Self
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.suite.conclusion import injected_faults
-from fencepost.harness.application import arguments
-from fencepost.harness.application.arguments import typed_fault
-from fencepost.harness.application.checking_commands import CheckingCommands
+from fencepost.harness.application import arguments, injection, load, recovery
 from fencepost.harness.application.cluster_server import ClusterServer
-from fencepost.harness.application.control import SkippedFaultError, routes_of
+from fencepost.harness.application.control import routes_of
 from fencepost.harness.application.control_port import ControlPort
 from fencepost.harness.application.course import Course, Outputs
 from fencepost.harness.application.instances import RUN_DIR, Command, RealSupervisor, Supervisor
+from fencepost.harness.application.missed_faults import missed_connections, missed_kills
 from fencepost.harness.application.output_tail import LINES
-from fencepost.harness.application.profile import timeouts_us_of
-from fencepost.harness.application.scenarios import SCENARIOS, Layout, Occurrence
-from fencepost.harness.application.security import GivenUsers, Security, read_users, why_shut_out
+from fencepost.harness.application.scenarios import SCENARIOS, Occurrence
+from fencepost.harness.application.security import GivenUsers, Security, Users, read_users
 from fencepost.harness.application.topic_access import Data, Headers, Record, Writer, new_record, read_topic
 from fencepost.harness.application.verdict import ApplicationResult, check_application
 from fencepost.harness.application.watch import ProgressWatch
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
-from fencepost.harness.schedules.schedule_file import asked
-from fencepost.harness.schedules.stored_schedule import is_generated
-from fencepost.harness.simulation.recovered import has_recovered
-from fencepost.harness.simulation.spec import check_shape
-from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
-from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.server import LOOPBACK, WireServer
 from fencepost.harness.wire.spec import WireSpec, wire_spec
-from fencepost.histories.durations import duration, rough_duration
+from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError
-from fencepost.histories.suggestions import did_you_mean
-from fencepost.histories.vocabulary import Injected, LeaderStart
-from fencepost.model.bugs.catalogue import composer_with
-from fencepost.nemesis.kinds import KINDS
 
 #: The time between two looks at the application's progress.
 WATCH_S = 0.25
-#: The simulation may stand still for this long at once, and for this share of the run. Clients' timers go on meanwhile.
-_MAX_STALL_US, _MAX_STALLED_SHARE = 2_000_000, 0.25
-#: What the clients sent last arrives within this time.
-_DRAIN_US = 100_000
-#: A rebalance can wait for a dead member until max.poll.interval.ms, by default 5 minutes.
-_RECOVERY_STEP_US, _MAX_RECOVERY_US = 500_000, 360_000_000
 _MOST_INSTANCES = 32
 
 
@@ -115,57 +94,27 @@ class LiveCluster:
     ) -> None:
         if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
             raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
-        self.course = Course(
-            list(map(arguments.read_pipeline, arguments.several(pipelines))),
-            expect,
-            baseline,
-            arguments.read_allowances(allow),
-            None if recover_within is None else arguments.read_time_us("--recover-within", recover_within),
-        )
+        self.course = arguments.read_course(pipelines, expect, baseline, allow, recover_within)
         #: What the commands get in their environment, beside the address.
         self.variables = {} if directory is None else {RUN_DIR: str(directory)}
-        self._commands = CheckingCommands(
-            _shell("--verify", verify),
-            _shell("--input-ids", input_ids),
-            _shell("--output-ids", output_ids),
-            arguments.read_time_us("--timeout", timeout) / 1_000_000,
-            self.variables,
-        )
+        self._commands = arguments.read_commands(verify, input_ids, output_ids, timeout, self.variables)
         arguments.check_combination(self.course, self._commands)
-        if isinstance(topics, Mapping):
-            topics = [f"{name}:{partitions}" for name, partitions in topics.items()]
         from_file, self.remarks = arguments.read_broker_file(server_properties, mode)
-        settings, configs = from_file | arguments.as_texts(properties), arguments.as_texts(topic_config)
-        first_topics = [arguments.read_topic_argument(text, configs) for text in arguments.several(topics)]
         spec = wire_spec(
             seed,
             brokers=brokers,
             instances=instances,
             mode=mode,
-            properties=settings,
-            topics=first_topics,
+            properties=from_file | arguments.as_texts(properties),
+            topics=arguments.read_topics(topics, topic_config),
             first_broker_id=first_broker_id,
         )
         shape = replace(spec.run.shape, controllers=controllers, zookeepers=zookeepers, combined=combined)
-        check_shape(shape, "the cluster")
-        composer_with(bugs := tuple(arguments.several(bugs)), mode)
-        related = (topic for pipeline in self.course.pipelines for side in pipeline for topic in side.split(","))
-        contents = ContentSpec(secrets.token_hex(16), key, tuple(filter(None, related)), has_bodies=True)
-        run = replace(spec.run, bugs=bugs, shape=shape, excuses=not strict)
-        users = read_users(users)
+        run = arguments.checked_run(replace(spec.run, shape=shape, excuses=not strict), bugs)
+        users, contents = read_users(users), arguments.contents_of(self.course, key)
         spec = replace(spec, run=run, contents=contents, users=users.passwords)
         self.server = self._new_server(spec, host, port, advertised_host)
-        with contextlib.ExitStack() as opened:
-            opened.callback(self.server.stop)
-            self.security = Security(users, tls, client_certs, (host, advertised_host or host))
-            opened.callback(self.security.close)
-            self._control = ControlPort(routes_of(self, self.server.locked))
-            opened.callback(self._control.close)
-            self._closing = opened.pop_all()
-        self.server.authority = self.security.authority
-        self.variables |= self.security.variables
-        if self.server.is_real_time:
-            self.variables["FENCEPOST_CONTROL_URL"] = self.control_url
+        self._open(users, tls, client_certs, (host, advertised_host or host))
         self.store, self.keeps_records = Path(store), records
         #: The caller's reasons why the run cannot be valid.
         self.gaps: list[str] = []
@@ -175,6 +124,20 @@ class LiveCluster:
         self._writer = Writer(self.server)
         self._supervisors: list[Supervisor] = []
         self._has_ended = False
+
+    def _open(self, users: Users, tls: bool, client_certs: bool, hosts: tuple[str, str]) -> None:
+        """Make the certificates and the control port. If that fails, the server's sockets are closed too."""
+        with contextlib.ExitStack() as opened:
+            opened.callback(self.server.stop)
+            self.security = Security(users, tls, client_certs, hosts)
+            opened.callback(self.security.close)
+            self._control = ControlPort(routes_of(self, self.server.locked))
+            opened.callback(self._control.close)
+            self._closing = opened.pop_all()
+        self.server.authority = self.security.authority
+        self.variables |= self.security.variables
+        if self.server.is_real_time:
+            self.variables["FENCEPOST_CONTROL_URL"] = self.control_url
 
     def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> ClusterServer:
         return WireServer(spec, host, port, advertised_host)
@@ -249,56 +212,7 @@ class LiveCluster:
         schedule file, whose times count from now.
         """
         self._require_running("it takes no more faults")
-        if faults and self.course.expect != "each" and self.course.baseline is None:
-            raise InputError(
-                f"expect={self.course.expect!r} with faults needs baseline=: the result().outputs() of a "
-                "cluster without faults"
-            )
-        with self.server.locked() as execution:
-            first, added, scenarios = len(execution.spec.faults or ()), list[dict[str, Any]](), []
-            for given in faults:
-                fault = Occurrence(given) if isinstance(given, str) and given in SCENARIOS else given
-                begin = first + len(added)
-                added += self._faults_of(fault, f"{begin}:")
-                if isinstance(fault, Occurrence):
-                    scenarios.append((fault.name, range(begin, first + len(added))))
-                    self.course.is_seeded |= fault.number > 1
-            self.course.is_seeded |= is_generated(added)
-            self.course.faults_from_us = self.course.faults_from_us or execution.cluster.now_us
-            seen = len(execution.recorder.events)
-            try:
-                execution.inject(asked(added))
-            except InputError as error:
-                # The places in the whole schedule mean nothing to a caller with one fault.
-                text = re.sub(r"^the faults: fault \d+: ", "", str(error)) if len(faults) == 1 else str(error)
-                raise InputError(text) from None
-            self.course.scenarios += scenarios
-        with self.server.locked() as execution:
-            for event in execution.recorder.events[seen:]:
-                if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
-                    self.course.refused.add(event.fault)
-                    others = "; the other faults were accepted" * (len(faults) > 1)
-                    raise SkippedFaultError(f"{event.f} was not injected: {event.error}{others}")
-
-    def _faults_of(self, fault: str | Mapping[str, Any] | Occurrence, prefix: str) -> list[dict[str, Any]]:
-        if isinstance(fault, Mapping):
-            return [{**({} if fault.keys() & {"at", "at_us", "at_point"} else {"at": "0s"}), **fault}]
-        if isinstance(fault, Occurrence):
-            execution, pipelines = self.server.execution, self.course.pipelines
-            if len(execution.hosts) < SCENARIOS[fault.name].instances:
-                raise InputError(f"{fault.name}: this scenario needs {SCENARIOS[fault.name].instances} instances")
-            hosts, output = [host.node_id for host in execution.hosts], pipelines[0][1] if pipelines else None
-            timeout_us = max(timeouts_us_of(execution.recorder.events), default=None)
-            return fault.faults(Layout(execution.cluster.brokers, hosts, output, prefix, timeout_us))
-        if not isinstance(fault, str):
-            raise InputError(f"{fault!r:.60}: a fault is a text or an object; give several as separate arguments")
-        kind = next(iter(fault.split()), "")
-        if kind and kind not in KINDS:
-            raise InputError(
-                f"{kind!r:.60}: there is no such scenario or kind of fault; "
-                f"{did_you_mean(kind, [*SCENARIOS, *KINDS], listed_by='fencepost faults')}"
-            )
-        return [typed_fault(fault)]
+        injection.inject(self.server, self.course, faults)
 
     def heal(self) -> None:
         """End all faults. One that has not begun is cancelled, and makes the verdict UNKNOWN."""
@@ -335,7 +249,7 @@ class LiveCluster:
         Each has `key`, `value`, `headers`, `partition` and `offset`. Raises InputError if a leader stays missing.
         """
         if self._has_ended:
-            self._recover(self.server.execution)
+            recovery.finish(self.server, self.server.execution, self.course)
         return read_topic(self.server, topic)
 
     # --- the application ----------------------------------------------------------------------------------------------
@@ -416,7 +330,8 @@ class LiveCluster:
         try:
             self._stop_application()
             is_complete = all(gap.kind == GapKind.FAULT_MISSED for gap in self.course.gaps)
-            if self._commands and is_complete and self.server.error is None and self._recover_while_serving():
+            is_due = self._commands and is_complete and self.server.error is None
+            if is_due and recovery.recover_while_serving(self.server, self.course):
                 watch.begin("running the checking commands")
                 with self._serving_commands() as servers:
                     self._commands.run_after(self.course, servers)
@@ -430,7 +345,7 @@ class LiveCluster:
         if self.last_result is None:
             self.stop(watch)
             self.course.gaps += self._wire_gaps(self.course)
-            self._recover(self.server.execution)
+            recovery.finish(self.server, self.server.execution, self.course)
             self.last_result = check_application(self.server.execution, self.course, self.server.lag, watch)
         return self.last_result
 
@@ -454,7 +369,7 @@ class LiveCluster:
         replay = WireExecution.replaying(recording)
         replay.run_until(course.ended_us)
         replay.context.gaps, replay.gateway.refused, replay.context.shut_out = at_sockets
-        self._recover(replay)
+        recovery.finish(self.server, replay, self.course)
         return check_application(replay, course, self.server.lag)
 
     def assert_valid(self) -> None:
@@ -471,8 +386,7 @@ class LiveCluster:
             with self.server.locked() as execution:
                 course.ended_us = execution.cluster.now_us
             course.was_stopped = not all(supervisor.has_ended for supervisor in supervisors)
-            if (share := max(supervisor.starved_share for supervisor in supervisors)) > _MAX_STALLED_SHARE:
-                course.doubt = f"it waited for a CPU for {share:.0%} of its time; run it again with less load"
+            course.doubt = load.why_processes_were_late(supervisors) or course.doubt
         with contextlib.ExitStack() as closing:
             for supervisor in supervisors:
                 closing.callback(supervisor.close)
@@ -480,7 +394,7 @@ class LiveCluster:
             self._note_processes(course, supervisor)
             course.output = [*course.output, *supervisor.output][-LINES:]
         if supervisors or self._commands:
-            self.server.sleep(_DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
+            self.server.sleep(recovery.DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
             self._note_requests(course, execution)
 
@@ -491,68 +405,17 @@ class LiveCluster:
         course.restarts += supervisor.restarts
 
     def _note_requests(self, course: Course, execution: WireExecution) -> None:
-        course.doubt = course.doubt or self._unavailable()
+        course.doubt = course.doubt or recovery.why_unavailable(execution)
         course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
 
-    @property
-    def _aftermath_us(self) -> int:
-        return max([_DRAIN_US, *(SCENARIOS[name].aftermath_us for name, _ in self.course.scenarios)])
-
-    def _recover_while_serving(self) -> bool:
-        """End the faults, and skip the time until the cluster has recovered. Return whether it has."""
-        self.server.skip(self._aftermath_us)
-        self.server.end_faults()
-        for _ in range(_MAX_RECOVERY_US // _RECOVERY_STEP_US):
-            self.server.skip(_RECOVERY_STEP_US)
-            with self.server.locked() as execution:
-                self.course.last_event = len(execution.recorder.events)
-                if has_recovered(execution.cluster.describe(), execution.injector.outside()):
-                    return True
-        self.course.gaps.append(Gap(GapKind.NOT_CHECKED, "the cluster did not recover, so no checking command was run"))
-        return False
-
-    def _recover(self, execution: WireExecution) -> None:
-        if self.server.error is None and not execution.is_over:
-            execution.run_until(execution.cluster.now_us + self._aftermath_us)
-            if execution.injector.outside():  # without that broker, a high watermark may hide acknowledged records
-                execution.take(Kind.END_FAULTS)
-            execution.finish()
-
-    def _unavailable(self) -> str | None:
-        """Return which partition cannot work without the brokers that stay down, if there is one."""
-        execution = self.server.execution
-        gone = set(execution.injector.outside())
-        leaders = {event.key: event for event in execution.recorder.events if gone and isinstance(event, LeaderStart)}
-        for key, last in leaders.items():
-            if last.node in gone or len(set(last.replicas) - gone) < (last.min_isr or 1):
-                return f"{key} has too few replicas without the broker that stays down"
-        return None
-
     def _wire_gaps(self, course: Course) -> list[Gap]:
-        execution, lag = self.server.execution, self.server.lag
-        gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in self.gaps]
-        if (why := why_shut_out(execution, course.used_apis)) is not None:
-            gaps.append(Gap(GapKind.NOT_CHECKED, f"the application could not connect: {why}"))
-        elif not course.used_apis:
-            refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
-            advice = "it must use the cluster's bootstrap servers"
-            gaps.append(Gap(GapKind.NOT_CHECKED, f"the application never connected{refused}; {advice}"))
+        execution, gaps = self.server.execution, [Gap(GapKind.NOT_CHECKED, gap) for gap in self.gaps]
+        gaps += missed_connections(execution, course)
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
         elif not any(supervisor.kills for supervisor in self._supervisors):
-            injected = injected_faults(execution.recorder.events)
-            gaps += [
-                Gap(GapKind.FAULT_MISSED, f"the scenario {name} killed nothing: no started process was running")
-                for name, indexes in course.scenarios
-                if SCENARIOS[name].kills and indexes[0] in injected
-            ]
-        elapsed_us = (course.ended_us or execution.cluster.now_us) - execution.ready_us + lag.skipped_us
-        if lag.max_us > _MAX_STALL_US or lag.skipped_us > max(_MAX_STALL_US, _MAX_STALLED_SHARE * elapsed_us):
-            stall = f"the cluster stood still for {rough_duration(lag.skipped_us)}; run it again with less load"
-            course.doubt = f"the machine was too slow to keep time: {stall}"
-            gaps.append(Gap(GapKind.ENVIRONMENT, course.doubt))
+            gaps += missed_kills(execution, course)
+        if (why := load.why_cluster_was_late(execution, course, self.server.lag)) is not None:
+            course.doubt = why
+            gaps.append(Gap(GapKind.ENVIRONMENT, why))
         return gaps
-
-
-def _shell(option: str, text: str | None) -> ShellCommand | None:
-    return None if text is None else ShellCommand(option, text)

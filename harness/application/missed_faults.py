@@ -40,6 +40,27 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
 
 
+def missed_connections(execution: WireExecution, course: Course) -> list[Gap]:
+    """Return a gap if the application could not connect, or never did."""
+    if (why := why_shut_out(execution, course.used_apis)) is not None:
+        return [Gap(GapKind.NOT_CHECKED, f"the application could not connect: {why}")]
+    if course.used_apis:
+        return []
+    refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
+    advice = "it must use the cluster's bootstrap servers"
+    return [Gap(GapKind.NOT_CHECKED, f"the application never connected{refused}; {advice}")]
+
+
+def missed_kills(execution: WireExecution, course: Course) -> list[Gap]:
+    """Return a gap for each scenario that has killed a host, in a run in which no process was killed."""
+    injected = injected_faults(execution.recorder.events)
+    return [
+        Gap(GapKind.FAULT_MISSED, f"the scenario {name} killed nothing: no started process was running")
+        for name, indexes in course.scenarios
+        if SCENARIOS[name].kills and indexes[0] in injected
+    ]
+
+
 def _has_survived(execution: WireExecution, fault: int) -> bool:
     """Whether the member or the producer whose request triggered a kill has sent another one under the same id."""
     events, hosts = execution.recorder.events, [host.node_id for host in execution.hosts]

@@ -3,7 +3,7 @@
 import hashlib
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
@@ -27,6 +27,7 @@ UNLIMITED = 10**12
 #: The trouble of a run whose scenario is one of many, and could not happen.
 DID_NOT_APPLY = "the scenario did not apply"
 TIME_IS_UP = "the time limit was reached"
+_MORE_SEEDS = "try more seeds, a longer --duration or another cluster (--verbose says why faults were skipped)"
 
 
 class Subject(Protocol):
@@ -45,6 +46,9 @@ class Subject(Protocol):
 
     def untested(self, runs: int) -> str | None:
         """Return why this number of runs cannot test what was asked for, or None."""
+
+    def advice(self, kinds: Sequence[str]) -> str:
+        """Return what to do because no run has injected these named kinds of fault, or any fault."""
 
     def run_seed(self, config: "CampaignConfig", seed: int) -> SeedOutcome:
         """Perform and check one run in a worker, and store it if `config.stores` says so."""
@@ -185,10 +189,8 @@ class Campaign:
             named = [name for name in map(str.strip, config.spec.draw_from.split(",")) if name in KINDS]
             missing = [name for name in named if name not in injected]
             if missing or not injected:
-                evidence.gap(
-                    f"no run injected {joined(missing) if missing else 'a fault'}; try more seeds, a longer "
-                    "--duration or another cluster (--verbose says why faults were skipped)"
-                )
+                advice = _MORE_SEEDS if config.subject is None else config.subject.advice(missing)
+                evidence.gap(f"no run injected {joined(missing) if missing else 'a fault'}; {advice}")
         return evidence
 
     def runs_words(self, noun: str = "run") -> str:

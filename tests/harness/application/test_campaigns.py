@@ -12,8 +12,7 @@ from typing import Any
 import pytest
 from command_line import Command, in_process
 
-from fencepost.harness.application import instances
-from fencepost.harness.application import live_cluster as live_clusters
+from fencepost.harness.application import instances, load
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.histories.event import Event
 
@@ -65,7 +64,7 @@ def program(source: str, *arguments: str) -> tuple[str, ...]:
 @pytest.fixture
 def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     """A busy test machine must not decide the verdicts. The workers of a campaign do not know that."""
-    monkeypatch.setattr(live_clusters, "_MAX_STALL_US", 10**12)
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
     monkeypatch.setattr(instances, "_cpu_wait_s", lambda _: 0.0)
     monkeypatch.chdir(tmp_path)
     return in_process(monkeypatch, capfd)
@@ -125,6 +124,24 @@ def test_a_verbose_campaign_says_which_faults_were_skipped(fencepost: Command) -
     code, out, _ = fencepost("exec", *options, *program(PRODUCER, "true"))
     assert code == 2
     assert {"skipped", "digest"} <= {line.partition(" ")[0] for line in out.splitlines()}, out
+
+
+@pytest.mark.soak
+def test_a_campaign_is_resumed_only_with_the_same_command(fencepost: Command) -> None:
+    counted = 'open("runs", "a").write("x")' + PRODUCER
+    options = ("--runs", 4, "--faults", "reset", "--budget", 0)
+    _, first = executed(fencepost, *options, "--time-limit", "1ms", *program(counted, "true"))
+    code, rest = executed(fencepost, *options, "--resume", *program(counted, "true"))
+    assert (code, rest["done"], 0 < first["done"] < 4) == (0, 4, True)
+    assert len(Path("runs").read_text()) == 4 + 2  # each command begins with a run without faults
+    code, _, err = fencepost("exec", "--topic", "orders:1", *options, "--resume", *program(counted, "false"))
+    assert (code, "--resume" in err) == (254, True)
+
+
+@pytest.mark.soak
+def test_a_named_kind_that_never_happened_says_what_it_needs(fencepost: Command) -> None:
+    code, data = executed(fencepost, "--runs", 2, "--faults", "reset,expire-login", *program(PRODUCER, "true"))
+    assert (code, "expire-login needs clients that log in (--user)" in str(data["evidence"]["gaps"])) == (2, True)
 
 
 def test_a_command_that_ends_before_its_feed_is_unknown(fencepost: Command) -> None:

@@ -16,8 +16,7 @@ from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from wire_messages import batch, record, request_frame, response_data
 
-from fencepost.harness.application import console
-from fencepost.harness.application import live_cluster as live_clusters
+from fencepost.harness.application import console, load
 from fencepost.harness.application.control_port import MAX_BODY_BYTES
 from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import LiveCluster
@@ -26,7 +25,7 @@ from fencepost.nemesis.kinds import KINDS
 
 @pytest.fixture
 def cluster(monkeypatch: pytest.MonkeyPatch) -> Iterator[LiveCluster]:
-    monkeypatch.setattr(live_clusters, "_MAX_STALL_US", 10**12)
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
     with LiveCluster(["orders"]) as live:
         yield live
 

@@ -12,7 +12,7 @@ from command_line import Command, in_process
 from locations import ROOT
 from plugged_pytest import run_pytest
 
-from fencepost.harness.application import live_cluster as live_clusters
+from fencepost.harness.application import load
 from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.histories.errors import InputError
@@ -38,7 +38,7 @@ EXAMPLES = ROOT / "examples" / "pipeline"
 @pytest.fixture(autouse=True)
 def any_load(monkeypatch: pytest.MonkeyPatch) -> None:
     """A busy test machine must not decide the verdicts."""
-    monkeypatch.setattr(live_clusters, "_MAX_STALL_US", 10**12)
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
 
 
 @pytest.fixture
@@ -239,7 +239,7 @@ def test_the_fixture(live_cluster: LiveCluster, is_idempotent: bool, tmp_path: P
 
 
 def test_a_machine_that_cannot_keep_time_gives_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(live_clusters, "_MAX_STALL_US", 100_000)
+    monkeypatch.setattr(load, "_MAX_STALL_US", 100_000)
     with LiveCluster() as cluster, cluster.server.locked():
         time.sleep(1)
     assert "too slow to keep time" in " ".join(cluster.result().data["evidence"]["gaps"])

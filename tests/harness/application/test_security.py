@@ -20,7 +20,7 @@ from command_line import Command, in_process
 from locations import ROOT
 from wire_messages import request_frame, response_data
 
-from fencepost.harness.application import live_cluster as live_clusters
+from fencepost.harness.application import load
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.output_tail import last_lines
 from fencepost.harness.application.security import read_users
@@ -36,7 +36,7 @@ CLIENT = (sys.executable, ROOT / "tests" / "support" / "secure_client.py")
 def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("FENCEPOST_PASSWORD", PASSWORD)
-    monkeypatch.setattr(live_clusters, "_MAX_STALL_US", 10**12)
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
     return in_process(monkeypatch, capfd)
 
 

@@ -12,7 +12,7 @@ from locations import ROOT
 from plugged_pytest import run_pytest
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.application import live_cluster as live_clusters
+from fencepost.harness.application import load
 from fencepost.harness.application.checking_commands import CheckingCommands
 from fencepost.harness.application.course import Course, Verification
 from fencepost.harness.application.live_cluster import LiveCluster
@@ -53,7 +53,7 @@ while True:
 @pytest.fixture(autouse=True)
 def any_load(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """A busy test machine must not decide the verdicts."""
-    monkeypatch.setattr(live_clusters, "_MAX_STALL_US", 10**12)
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
     monkeypatch.chdir(tmp_path)
 
 

@@ -15,7 +15,7 @@ from locations import ROOT
 
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
-from fencepost.harness.application import live_cluster
+from fencepost.harness.application import load
 from fencepost.harness.application.instances import Command as DriverCommand
 from fencepost.harness.application.plan import Run
 from fencepost.harness.cli.commands.client import LIBRARIES
@@ -34,7 +34,7 @@ EXAMPLES = ROOT / "examples" / "drivers"
 @pytest.fixture(autouse=True)
 def any_load(monkeypatch: pytest.MonkeyPatch) -> None:
     """A busy test machine must not decide the verdicts."""
-    monkeypatch.setattr(live_cluster, "_MAX_STALL_US", 10**12)
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
 
 
 @pytest.fixture
