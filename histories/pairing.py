@@ -1,5 +1,6 @@
 """Pairs each completion with the open invocation of its process, to form calls.
 
+A completion belongs to the open invocation of its process.
 These are errors: a completion without an open invocation, or with another function or key than that invocation; a
 completion that is earlier than its invocation; and an invocation by a process that still has one open, by line order or
 by time. A process may continue after `info`, because some writers reuse its name. Its operation stays indeterminate.
@@ -10,7 +11,8 @@ function and value, or to the only one with the same function. Each operation ge
 Events are ordered by time, and events with equal times by line order, as in Jepsen, Knossos and Elle. A line without a
 time follows the lines before it. If the lines are not sorted by time, as when each client's file was concatenated,
 events with equal times overlap unless they belong to one process. If no line has a time, or all have the same (Jepsen
-and Elle then write -1 or 0), only line order counts. A note says which case applied.
+and Elle then write -1 or 0), only line order counts. A note says which case applied. If unsorted lines lack a time, or
+a joined log has none, a model that needs real-time order gives `unknown` instead of `valid`.
 
 In Porcupine's format a line is a whole operation, so line order means nothing. Intervals are closed: an operation that
 returns at 5 overlaps one that is called at 5. Go writes client 0 if none was set. So if a client has overlapping

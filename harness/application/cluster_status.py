@@ -1,4 +1,4 @@
-"""The brokers, partitions and groups of a live cluster, as JSON data."""
+"""The brokers, partitions and groups of a live cluster, as JSON data. InputError means: not known at the moment."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ from fencepost.model.protocol.group import partition_name
 
 
 def brokers_of(execution: WireExecution) -> dict[str, Any]:
-    """Return the controller and the state of each broker."""
+    """Return the `controller`, and the `brokers`, each with `id` and `state` (`up`, `paused` or `down`)."""
     nodes = map(execution.cluster.node, execution.cluster.brokers)
     brokers = [
         {"id": one.node_id, "state": "paused" if one.paused else "up" if one.running else "down"} for one in nodes
@@ -22,7 +22,10 @@ def brokers_of(execution: WireExecution) -> dict[str, Any]:
 
 
 def partitions_of(execution: WireExecution) -> dict[str, Any]:
-    """Return the users' partitions as the committed metadata has them. Raises InputError while no node has that."""
+    """Return the users' `partitions` by name, each with `leader` (or null), `leader_epoch`, `isr` and `replicas`.
+
+    They come from the committed metadata, where a killed broker leads until it is fenced.
+    """
     state = ClusterState(execution)
     partitions = {
         one.name: {
@@ -37,7 +40,12 @@ def partitions_of(execution: WireExecution) -> dict[str, Any]:
 
 
 def groups_of(execution: WireExecution) -> dict[str, Any]:
-    """Return the groups and their lag. Raises InputError while a coordinator or a leader of theirs is missing."""
+    """Return the `groups` by name, each with `state`, `members`, `lag` and `partitions`.
+
+    A group is listed once it has joined or committed. Each partition has `committed` (or null) and `lag`: the number of
+    records beyond the committed offset that a consumer with `read_committed` gets. Without a commit, it counts from the
+    log's start.
+    """
     cluster, partitions = execution.cluster, ClusterState(execution).partitions
     groups = {}
     for name in partitions:

@@ -1,4 +1,4 @@
-"""The requests of the control port. See docs/reference/control-port.md."""
+"""The requests of the control port. docs/reference/control-port.md is generated from their docstrings."""
 
 import json
 import threading
@@ -54,7 +54,18 @@ def routes_of(cluster: Controlled, locked: Locked) -> Routes:
 
 
 def _inject_or_record_gap(cluster: Controlled, one_at_a_time: threading.Lock, body: str) -> dict[str, Any]:
-    """An error of HTTP is easy to overlook, so a refused fault is a gap until the same request succeeds."""
+    """Inject the faults in the body, and answer with the same list as `accepted`.
+
+    The body has a line for each: a scenario such as `lost-ack`, or a fault as it is typed into `fencepost cluster`. One
+    without `for` lasts until `DELETE /faults`. The body may also be JSON: an object of a schedule, or a list of objects
+    and lines. A fault that acts at once has begun when the answer comes. Each must happen, or the verdict is UNKNOWN,
+    so do not end a scenario that still waits. Crash scenarios kill the command of `exec` itself, and `cluster` refuses
+    them.
+
+    An error of HTTP is easy to overlook, so a refused fault also makes the verdict UNKNOWN, unless the same request
+    succeeds later. If a fault is valid but cannot happen now, such as one for the leader of a partition that has none,
+    the other faults of its request stay. If it is invalid, nothing of its request is injected.
+    """
     course = cluster.course
     missed = f"the control port was asked for {' '.join(body.split())!r:.200}, and "
     with one_at_a_time:
@@ -92,6 +103,7 @@ def _faults_in(body: str) -> list[Any]:
 
 
 def _heal(cluster: Controlled, _: str) -> dict[str, Any]:
+    """End all faults, and answer with `{}`."""
     cluster.heal()
     return {}
 
@@ -102,6 +114,12 @@ def _read(locked: Locked, describe: Callable[[WireExecution], Any], _: str) -> A
 
 
 def _verdict(cluster: Controlled, one_at_a_time: threading.Lock, _: str) -> dict[str, Any]:
+    """Check the run so far. The answer is what `exec --json` prints, and the same in words as `text`.
+
+    It comes from a replay in which the clients are stopped at this moment, so the cluster goes on, and the request
+    takes longer as the run grows. Work in progress can make it UNKNOWN. With `--verify`, `--input-ids`, `--output-ids`
+    or a baseline it is never VALID, because those count only at the end. Nothing is stored.
+    """
     with one_at_a_time:
         result = cluster.result_so_far()
     return {"verdict": result.verdict, "text": result.words(), **result.data}

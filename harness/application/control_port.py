@@ -1,4 +1,15 @@
-"""A small HTTP server on loopback that answers only under a random path. See docs/reference/control-port.md."""
+"""A small HTTP server on loopback that answers only under a random path.
+
+An error has the form `{"error": "what is wrong"}`. Its status is one of these:
+
+- 400: the fault is invalid or cannot happen now, there are more than 100, or the request is not HTTP.
+- 404, 405: there is no such request. One without the token gets an empty 404.
+- 411: the body is sent in chunks.
+- 413, 414, 431: the body, the first line or a header has more than 64 KiB.
+- 503: the answer is not known at the moment, for example while a coordinator is missing. Ask again.
+
+Each connection takes one request. It closes if it is silent for 10 s, or if 64 others are open.
+"""
 
 import contextlib
 import hmac

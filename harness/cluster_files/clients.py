@@ -1,4 +1,8 @@
-"""The file of a producer or a consumer: Java's properties, librdkafka's, or a Spring application's configuration."""
+"""The file of a producer or a consumer: Java's properties, librdkafka's, or a Spring application's configuration.
+
+`--producer-properties` and `--consumer-properties` take the properties of Java's client, of librdkafka or of Spring
+Boot. Java's get the current client's defaults.
+"""
 
 import re
 from collections.abc import Sequence

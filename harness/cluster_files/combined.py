@@ -1,4 +1,12 @@
-"""Combine files of any form, and the settings of a running cluster, into one description."""
+"""Combine files of any form, and the settings of a running cluster, into one description.
+
+Several files can describe one cluster:
+
+- Only one form may describe the nodes.
+- An environment file overrides `server.properties`, or supplies Compose's variables.
+- Output of `kafka-topics` and `kafka-configs` adds topics, and overrides the files.
+- A folder means its `*.properties` if one is a broker's, otherwise all supported files.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

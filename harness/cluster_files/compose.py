@@ -1,4 +1,9 @@
-"""Find the Kafka cluster in Docker Compose files: the services that are its nodes, and their properties."""
+"""Find the Kafka cluster in Docker Compose files: the services that are its nodes, and their properties.
+
+Topics come from `KAFKA_CREATE_TOPICS` and from `kafka-topics --create` in a `command`, not from scripts. UIs, Connect,
+registries and containers that only run a tool are not counted as brokers. Of several clusters in one file, only the
+largest is checked. Brokers with `profiles` are skipped if others exist.
+"""
 
 import re
 from collections.abc import Sequence

@@ -1,7 +1,10 @@
 """The services of Compose files, as `docker compose config` would print them.
 
-Variables get their values from `.env` beside the first file and from the environment files that the user gave. The
-environment of this process is not read, so the same files always give the same answer.
+Anchors, merge keys, `environment` (list or map), `env_file`, `extends`, `include`, `deploy.replicas`, override files, a
+mounted `server.properties` and `--override` are read. Settings inside an image and commands such as `RACK_COMMAND` are
+not. Variables come from `.env` and `--env-file`, never from your shell, so the same files always give the same answer;
+a modelled setting with an unset variable is refused. Apache's and Confluent's images ignore their variables if a
+command runs `kafka-server-start` itself.
 """
 
 import re

@@ -1,4 +1,9 @@
-"""Values of Confluent's cp-helm-charts, or of its chart cp-kafka alone, with the charts' defaults for the rest."""
+"""Values of Confluent's cp-helm-charts, or of its chart cp-kafka alone, with the charts' defaults for the rest.
+
+Of `cp-helm-charts` or `cp-kafka`, the values `brokers`, `imageTag`, `configurationOverrides`, `customEnv`,
+`persistence` and `cp-zookeeper` are read. The defaults are 3 brokers, 3 ZooKeeper servers and Kafka 2.7.
+Later files win.
+"""
 
 from collections.abc import Sequence
 from functools import reduce

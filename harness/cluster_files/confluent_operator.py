@@ -1,4 +1,10 @@
-"""The resources `Kafka`, `KRaftController`, `Zookeeper` and `KafkaTopic` of Confluent for Kubernetes."""
+"""The resources `Kafka`, `KRaftController`, `Zookeeper` and `KafkaTopic` of Confluent for Kubernetes.
+
+Give `Kafka` with its `KRaftController` or `Zookeeper`, and any `KafkaTopic`s. Each resource has its own
+`configOverrides.server`. Without an override, replication factors are assumed to be 3, or 1 with fewer than three
+brokers, and `min.insync.replicas` to be 1. A missing `KRaftController` counts as three nodes. `rackAssignment` means
+`availabilityZoneCount` zones, or else three. Several regions are refused.
+"""
 
 from collections.abc import Sequence
 from typing import Any

@@ -1,4 +1,14 @@
-"""A container of Kafka or ZooKeeper, in Compose or Kubernetes: what it runs, with which properties, on what storage."""
+"""A container of Kafka or ZooKeeper, in Compose or Kubernetes: what it runs, with which properties, on what storage.
+
+Images add defaults:
+
+- `confluentinc/cp-kafka`, `cp-server`, `apache/kafka`, `apache/kafka-native`: Kafka's defaults. Without variables,
+  Apache's images are one node, with 1 replica of the offsets topic.
+- `bitnami/kafka` (`KAFKA_CFG_...`), `wurstmeister/kafka`, `debezium/kafka`: the offsets topic defaults to 1 replica.
+- Other images are recognized by their variables.
+
+Confluent's images derive `listeners` from `KAFKA_ADVERTISED_LISTENERS`.
+"""
 
 import re
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,4 +1,8 @@
-"""The output of `kafka-configs --describe` for brokers and topics, with or without --all, and of --zookeeper."""
+"""The output of `kafka-configs --describe` for brokers and topics, with or without --all, and of --zookeeper.
+
+Save the output of `kafka-configs --describe --all`. Without `--all` it omits the settings from brokers' files.
+Sensitive values are dropped.
+"""
 
 import re
 from dataclasses import dataclass, field

@@ -1,4 +1,8 @@
-"""The output of `kafka-topics --describe`, from Kafka 0.8 to 4.x, also with its tabs turned into spaces."""
+"""The output of `kafka-topics --describe`, from Kafka 0.8 to 4.x, also with its tabs turned into spaces.
+
+Save the output of `kafka-topics --describe`. If it shows only some of a topic's partitions, no `--must-survive` passes.
+The real replicas of `__consumer_offsets` override `offsets.topic.replication.factor`.
+"""
 
 import re
 from dataclasses import dataclass, field

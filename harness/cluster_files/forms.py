@@ -1,7 +1,11 @@
-"""Recognizes the form of a file by its content. Of its name, only the suffix .tfvars counts.
+"""Recognizes the form of a file.
 
-Java reads any text as a properties file. So a text is taken for one only if it has no other known form and its lines
-hold settings of Kafka's.
+The form of a file is detected from its content; of its name, only the suffix `.tfvars` counts. Other forms are refused,
+and the refusal lists the settings to copy into a properties file. Java reads any text as a properties file, so a text
+is taken for one only if it has no other known form and its lines hold settings of Kafka's.
+
+Files may be UTF-8, Latin-1 or UTF-16 with a byte order mark, up to 64 MiB. Listeners are checked only in properties and
+environment files.
 """
 
 import re

@@ -1,6 +1,8 @@
-"""The blocks of Terraform files, and the values of their expressions as far as the files decide them.
+"""The blocks of Terraform files, which python-hcl2 parses. An expression is evaluated when it is asked for.
 
-python-hcl2 parses the files. An expression is evaluated only when it is asked for. Nothing is run or fetched.
+Operators, conditions, list comprehensions, `file`, `templatefile` and common functions are evaluated. Data sources and
+`%{` directives are not. A value that matters and stays unknown is refused. Nothing is run or fetched. A file may have 1
+million characters.
 """
 
 import json

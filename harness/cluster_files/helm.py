@@ -1,7 +1,16 @@
 """Values of Bitnami's Helm chart for Kafka, with the chart's defaults for what they leave out.
 
-Charts up to 23 have `replicaCount` and one value for each common setting. Charts from 24 have `controller` and
-`broker`, and take settings as `extraConfig`, `extraConfigYaml` (to 31) or `overrideConfiguration` (from 32).
+These values are read:
+
+- Chart 24 and newer (default: 3 combined nodes): `controller`, `broker`, `extraConfig`, `extraConfigYaml` (to 31),
+  `overrideConfiguration` (from 32).
+- Chart 23 and older (default: 1 broker, 1 ZooKeeper server, 1 replica): `replicaCount`, `defaultReplicationFactor` and
+  the like.
+- Both: `config`, `extraEnvVars`, `provisioning.topics`, `persistence.enabled` (`false` is ephemeral storage), and rack
+  awareness (three zones are assumed).
+
+The file's keys show which chart it is for. Values may be under `kafka:`; later files win. `existingConfigmap` and other
+charts are refused.
 """
 
 from collections.abc import Sequence

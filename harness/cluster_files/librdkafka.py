@@ -1,6 +1,8 @@
 """Properties of librdkafka and its bindings (confluent-kafka for Python, Go and .NET, kcat), under Java's names.
 
-Names and defaults are those of librdkafka 2.x (its CONFIGURATION.md).
+librdkafka's properties are recognized by a name such as `sasl.username` in a file without Java's names, or by
+`--client-library`. Names and defaults are those of 2.x (its CONFIGURATION.md): no idempotence, and
+`message.timeout.ms=300000`.
 """
 
 from collections.abc import Sequence

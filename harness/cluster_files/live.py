@@ -1,8 +1,15 @@
-"""The description of a running cluster.
+"""The description of a running cluster. This module needs kafka-python.
 
-Only these requests are sent, and none changes anything: ApiVersions, Metadata (for all topics, so none is created),
-DescribeCluster, DescribeConfigs, DescribeQuorum, and those of a SASL login. A setting that cannot be read is an error
-and never a default. This module needs kafka-python.
+`advise --bootstrap-server` sends only ApiVersions, Metadata, DescribeCluster, DescribeConfigs, DescribeQuorum and the
+SASL login, with a 10 s timeout each. None of them changes anything, and Metadata asks for all topics, so it creates
+none. It needs the extra `real`, access to every live broker, and Describe and DescribeConfigs on the cluster and
+topics. An unreadable setting is an error, never a default.
+
+- Kafka hides topics that you may not describe.
+- Dedicated controllers are assumed to have the first broker's settings and no rack.
+- A broker that is down is simulated as running; before Kafka 4.0, in the smallest rack.
+- The minor release is inferred from the API versions.
+- `--migration` needs the brokers' files to check ids and listeners.
 """
 
 import contextlib

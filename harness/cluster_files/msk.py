@@ -1,6 +1,15 @@
 """Terraform for Amazon MSK: `aws_msk_cluster` with its `aws_msk_configuration`, or one of two common modules.
 
-The defaults are those of "Default Amazon MSK configuration" in Amazon's developer guide.
+Give one `aws_msk_cluster` with the `aws_msk_configuration` that it names, or the module
+`terraform-aws-modules/msk-kafka-cluster` or `cloudposse/msk-apache-kafka-cluster`. Topics come from `aws_msk_topic` and
+`kafka_topic`, also in the folder's other files if it has only one cluster. Serverless clusters are refused.
+
+Each subnet is a zone. If their number is unknown, the number of brokers decides; two zones are assumed if it allows
+both.
+
+The "Default Amazon MSK configuration" of Amazon's developer guide applies: 3 replicas with a minimum of 2 in three
+zones, 2 with a minimum of 1 in two, and unclean elections except with tiered storage or Express brokers. Three
+controllers or ZooKeeper servers are assumed, with the brokers' configuration.
 """
 
 import json

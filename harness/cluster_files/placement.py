@@ -1,4 +1,15 @@
-"""Find partitions that are less safe than their topic's settings suggest."""
+"""Find partitions that are less safe than their topic's settings suggest.
+
+If the placement is known, `advise` assesses each partition as it is, and lists the weak ones with `--verbose`. The rack
+checks need each replica's real `broker.rack`.
+
+- `offline`: without a leader
+- `below-min-isr`: fewer in-sync replicas than `min.insync.replicas`
+- `shrunk-isr`: some replica is not in sync
+- `fewer-replicas`: fewer replicas than most partitions of the topic
+- `one-rack`: all replicas, or all that are in sync, in one of several racks
+- `rack-below-min-isr`: placed so unevenly that losing one rack leaves fewer than `min.insync.replicas`
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

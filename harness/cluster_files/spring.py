@@ -1,6 +1,10 @@
 """The Kafka clients of a Spring Boot application, from its application.properties, application.yml or variables.
 
-As in Spring: `spring.kafka.producer.properties.*` wins over `spring.kafka.producer.*`, and that over
+Spring Boot's `spring.kafka.*` is read as properties, YAML or variables, with placeholders and the active profiles
+(`--spring-profile`), including `application-PROFILE.*`. `spring.config.import`, profile groups, Spring Cloud Stream and
+settings in code are not read.
+
+As in Spring, `spring.kafka.producer.properties.*` wins over `spring.kafka.producer.*`, and that over
 `spring.kafka.properties.*`. A profile's document or file wins over the common one.
 """
 

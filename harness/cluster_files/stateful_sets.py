@@ -1,7 +1,16 @@
 """Kafka in Kubernetes StatefulSets or Deployments, with their ConfigMaps.
 
-Pods usually compute their id, listeners and voters in a script. No answer depends on those, so the nodes are counted.
-A setting that matters must be visible in the manifests, or they are refused.
+Give the StatefulSets or Deployments of brokers, controllers and ZooKeeper with their ConfigMaps, as files or a folder.
+Render templates first (`helm template`, `kubectl kustomize`). Images have the same defaults as in Compose.
+
+- Settings come from `env`, `envFrom`, a `server.properties` in a ConfigMap, and plain assignments in the start script:
+  `export KAFKA_...=`, `--override name=value`, or a line `name=value`. The script is not run.
+- Topics come from `kafka-topics --create`, also in a Job. If a script computes the replicas or settings, the rows are
+  UNKNOWN.
+- `replicas` gives the nodes. Their ids, listeners and voters may be computed, because no answer depends on them.
+- A modelled setting that is computed, comes from a Secret, or may be in a missing ConfigMap is refused.
+- If `broker.rack` is computed, three zones are assumed.
+- Without ZooKeeper's manifest, `zookeeper.connect` gives the number of servers. `--zookeepers` changes it.
 """
 
 import re

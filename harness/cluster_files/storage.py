@@ -1,4 +1,14 @@
-"""Whether the logs of a container outlive it."""
+"""Whether the logs of a container outlive it.
+
+Logs must outlive the container. They do not on tmpfs or `emptyDir`, on a volume without a name, outside any volume, or
+with a chart's `persistence.enabled: false`, or if the start command deletes them with `rm -r`. Apache's and Confluent's
+images have their own volume at `/var/lib/kafka/data`, which hides one that is mounted above it. ZooKeeper's data must
+last too. Ephemeral storage makes some rows of `advise` `UNKNOWN`.
+
+Without `log.dirs`, the image decides: `/tmp/kafka-logs` (Apache), `/var/lib/kafka/data` (Confluent),
+`/bitnami/kafka/data`, or under `/kafka` (wurstmeister, Debezium). For an unknown image, any lasting volume counts. In a
+properties file, `/dev/shm` and `/run` count as tmpfs, and `/tmp` gets a note.
+"""
 
 import posixpath
 import re

@@ -1,4 +1,9 @@
-"""Strimzi's resources `Kafka`, `KafkaNodePool` and `KafkaTopic`, on ZooKeeper or KRaft."""
+"""Strimzi's resources `Kafka`, `KafkaNodePool` and `KafkaTopic`, on ZooKeeper or KRaft.
+
+Give the `Kafka` resource with its `KafkaNodePool`s and `KafkaTopic`s, in one or more files, or from
+`kubectl get -o yaml`. A migrating cluster counts as ZooKeeper mode. With `rack.topologyKey`, three evenly filled zones
+are assumed. JBOD volumes become `log.dirs`.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Any

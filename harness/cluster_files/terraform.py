@@ -1,7 +1,7 @@
 """A Terraform module: its resources, with the variables and locals that they refer to.
 
-Like Terraform, it reads the other `*.tf` files, `terraform.tfvars` and `*.auto.tfvars` of the folder. The environment
-of this process is not read.
+Variables and locals also come from the folder's other `*.tf`, `terraform.tfvars` and `*.auto.tfvars`, never from your
+shell.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,7 @@
-"""YAML as a tree of texts that know their lines.
+"""YAML as a tree of texts that know their lines, built from the parser's events.
 
-The tree is built from the parser's events, so no tag constructs an object. No scalar is converted either: `no`, `010`
-and `3.10` stay as they were written. Size, depth and the expansion of aliases are limited.
+YAML may have 16 million characters, 100 levels and 2 million values after aliases are expanded. Tags are ignored, so
+none constructs an object. No scalar is converted either: `no`, `010` and `3.10` stay as they were written.
 """
 
 from collections.abc import Iterator

@@ -1,7 +1,24 @@
 """Compares the names of fields and functions, and applies `--field` and `--function`.
 
-Case, `_`, `-` and `?` are ignored in a name, so `ClientId`, `client_id` and `:client-id` are equal.
-docs/reference/formats.md describes the options and the meaning of each target.
+Case, `_`, `-` and `?` are ignored in names. Linearizability models accept common synonyms, such as `get`, `put`,
+`compare_and_swap` and `lock`. Map other names:
+
+    --field Payload=value       read Payload as the value
+    --field output.N=value      only in completions (input.N: invocations)
+    --field Shard=ignore        ignore and count the field
+    --field put.result=ignore   ignore put's result (put.argument: its argument)
+    --function store=write      rename a function or micro-operation
+    --function stats=ignore     ignore and count these operations
+
+A field can be read as:
+
+- Jepsen's `type`, `process`, `f`, `key`, `value`, `error`, `time`, `index`
+- Porcupine's `call`, `return`, `input`, `output`
+- `expected`: a compare-and-set's old value; `value` is then the new one
+- `applied`: true or "ok" took effect, false or "rejected" did not, other words are indeterminate
+- `found`: false if the read found nothing
+- `unknown`: true or any text if the operation is indeterminate
+- a model's `version`, `expected_version`, `offset`, `generation`, `session`, `ephemeral`, `final?`
 """
 
 import re

@@ -1,4 +1,13 @@
-"""Recognises the names that people give to times, such as `t_ns`, `startedAt` or `latency_ms`."""
+"""Recognises the names that people give to times, such as `t_ns`, `startedAt` or `latency_ms`.
+
+Each of these names may also have a unit, such as `_ns`, `_us`, `Millis` or `_s`:
+
+- The time of an event: `time`, `t`, `ts`, `timestamp`, `at`, `when`, `wall`, `clock`, `monotonic`, `event_time`,
+  `elapsed`, `nanos`.
+- The call: `call`, `start`, `begin`, `invoked_at`, `request_time`, `t0`.
+- The return: `return`, `end`, `finish`, `completed_at`, `response_time`, `t1`.
+- The length of an interval, if the history has no returns: `duration`, `latency`, `elapsed`, `took`.
+"""
 
 import re
 from functools import lru_cache

@@ -1,4 +1,12 @@
-"""Parses the notations of times, and prints a time in the notation from which it was read."""
+"""Parses the notations of times, and prints a time in the notation from which it was read.
+
+A time has one of these notations:
+
+- a number in any unit, also as a string: `81065`, `1772359200.125`
+- ISO 8601, to the nanosecond, also as Go and Java print it: `"2026-03-01T10:00:00.125Z"`
+- a time of day, within 12 hours of the first: `"10:00:00.125"`
+- a time with a unit: `"1.5s"`, `"1m20ms"`, `{"seconds": 3, "nanos": 500}`
+"""
 
 import re
 from datetime import UTC, datetime, timedelta

@@ -1,8 +1,6 @@
 """Reads the histories of other tools. Every format yields `HistoryOp`s.
 
-The format is detected from the first lines, and gzip from the first bytes. Files are read line by line; only a JSON
-array and the formats in `transactions` are held in memory as a whole. docs/reference/formats.md describes the formats
-and their limits.
+docs/reference/formats.md is generated from the docstrings of the readers.
 
     >>> import io
     >>> [op] = read_operations(io.BytesIO(b'{:process 0, :type :invoke, :f :write, :value 3}'))

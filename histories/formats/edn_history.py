@@ -1,12 +1,16 @@
-"""Reads and writes histories in EDN, the format of Jepsen, Knossos, Elle and Maelstrom.
+"""Reads and writes histories in EDN. Unknown fields are kept in `extra`.
+
+The format of Jepsen, Knossos, Elle and Maelstrom:
 
     {:index 4, :time 81065, :type :invoke, :process 3, :f :cas, :value [1 4]}
     #jepsen.history.Op{:index 5, :time 90110, :type :ok, :process 3, :f :cas, :value [1 4]}
 
-Each operation is a map, on one line or several. The maps may be in one vector or list. Only `:type` is required.
-Without `:process` there is one process, without `:time` only the order counts, and without `:f` the function is `txn`.
-Unknown fields are kept in `extra`. Lines of the process `:nemesis` are not client operations, and their `:f` may be a
-vector.
+Each event is a map, on one line or several. The maps may be in one vector or list. Only `:type` is required. Without
+`:process` there is one process, without `:time` only the order counts, and without `:f` the function is `txn`. `:key`
+and `:error` are read too. Lines of the process `:nemesis` are not client operations, and their `:f` may be a vector.
+
+Keywords, symbols and characters become strings, sets become sorted lists, and tags are dropped. `12N`, `0x1f`, `1.5M`
+and `##Inf` are numbers. Nothing is evaluated.
 
 The writer uses keywords for types, functions and micro-operations, even if the history came from JSON. Keywords, sets
 and strings that were read from EDN keep their notation.

@@ -1,6 +1,6 @@
 """Prepares operations for Jepsen, Knossos and Elle: one event per line, in the order in which they happened.
 
-These tools use line order and ignore times. They expect a process to be a number, to run one operation at a time, and
+Jepsen, Knossos and Elle use line order. They expect a process to be a number, to run one operation at a time, and
 never to be used again after `info`. So events are sorted by time. Events with equal times keep their order. If the file
 had no order, calls come before returns, because such operations overlap. A process that has a name or breaks these
 rules gets a new number, and keeps its name in the field `process-name`. The completion of a command repeats its

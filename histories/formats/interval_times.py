@@ -1,4 +1,10 @@
-"""Finds and reads the two times of an operation that is written in one line."""
+"""Finds and reads the two times of an operation that is written in one line.
+
+The times of an interval may have different units if their names say so. If only one name has a unit, and every return
+is at least 1,000 times its call, the history is rejected. If neither has a unit, that gives `unknown` instead of
+`valid`. So do durations without a unit that mostly last beyond their client's next call, or 100 times as long as from
+the first call to the last.
+"""
 
 from collections.abc import Iterable
 from decimal import Decimal

@@ -1,14 +1,23 @@
-"""Reads Porcupine's operations and events in JSON or EDN. docs/reference/formats.md lists all accepted variants.
+"""Reads Porcupine's operations and events, and the reports of etcd's robustness tests.
 
-An object is either a whole operation:
+Porcupine's operations or events in JSON, laid out like `jsonl`. An object is either a whole operation, which may also
+be an EDN map, or an event:
 
     {"client_id": 3, "call": 10, "return": 25, "input": {"op": "get", "key": "x"}, "output": {"value": "1"}}
-
-or an event, whose `value` is the input or the output:
-
     {"kind": "call", "id": 7, "client_id": 3, "value": {"op": "get", "key": "x"}}
 
-This module also reads the reports of etcd's robustness tests, in which the input names its `Type`.
+The fields are read as follows:
+
+- An operation never returned if `return` is missing, null or Go's largest int64, or is 0 or -1 and differs from `call`.
+  It is an error if such an operation has the type `ok`, or a time that the operations with a return lack. If `return`
+  is missing or null, so is a read's result, or a field such as `"status": "ok"`.
+- An event's `kind` (or `type`) is `call` or `return`. Its `value` is the input or the output.
+- Other names of times, `Request`/`Response`, `Val` and `Arg` work too. The input's fields may stand next to `call`, and
+  so may a `type` of `ok`, `fail` or `info`.
+- A compare-and-set has `[expected, new]`, `Arg1`/`Arg2`, `From`/`To` or `Old`/`New`.
+- The functions 0, 1, 2 are get, put, append with a key, and read, write, cas without. `--function 0=put` overrides
+  that.
+- A folder from etcd's robustness tests (`client-N/operations.json`) is read with `--model etcd-requests`.
 """
 
 import json

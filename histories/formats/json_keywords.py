@@ -1,5 +1,7 @@
 """Encodes EDN keywords in JSON, so that a history survives the conversion from EDN to JSON and back.
 
+Keywords survive a conversion to JSON and back:
+
 | EDN | JSON |
 | --- | --- |
 | `:type :ok`, `:f :write`, `[[:append 9 1] [:r 9 nil]]` | plain strings; the position implies a keyword |

@@ -1,9 +1,10 @@
-"""Reads and writes Jepsen's fields in JSON Lines.
+"""Reads and writes JSON Lines. Unknown fields go into `extra`; `renamed` and `fields` handle other spellings.
+
+Jepsen's fields in JSON objects:
 
     {"index": 0, "time": 81065, "type": "invoke", "process": 3, "f": "read"}
 
-An object may span several lines, and the objects may be in one JSON array. Unknown fields go into `extra`. `renamed`
-and `fields` handle other spellings of the fields.
+An object may span several lines, and the objects may be in one JSON array.
 """
 
 import json

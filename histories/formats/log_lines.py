@@ -1,4 +1,6 @@
-r"""Reads the operations in Jepsen's logs: process, type, f, value and an optional error, separated by tabs.
+r"""Reads the operations in Jepsen's logs.
+
+A line has the process, type, function, value and an optional error, separated by tabs:
 
     2024-05-01 10:00:01,100{GMT}	INFO	[jepsen worker 3] jepsen.util: 3	:invoke	:cas	[1 4]
     INFO  jepsen.util - 3	:info	:cas	[1 4]	:timed-out

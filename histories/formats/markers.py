@@ -1,8 +1,15 @@
 """Recognises the lines of a history that are not operations, such as `{"type": "meta", "suite": "nightly"}`.
 
-A misspelt completion must not be skipped, because its operation would become indeterminate and could hide a violation.
-So a line is a marker only if its type says so, or if it has no field of an operation. A line that wraps operations
-is never one.
+In `edn`, `jsonl` and `intervals`, these lines are skipped and counted:
+
+- a type such as `meta`, `header`, `comment`, `log`, `phase` or `nemesis`, unless the line has a client's function, or a
+  process and a function;
+- any other unknown type, or none, if the line has no field of an operation: `{"seed": 7}`;
+- `info` without a process, unless its function is a client's: `{"type": "info", "f": "start-partition"}`;
+- in JSON, a line that begins with `#` or `//`.
+
+Other lines are errors, because a misspelt completion could hide a violation. So is a line that wraps operations:
+`{"event": {...}}`. `--function gauge=ignore` skips all lines of the type `gauge`.
 """
 
 import re

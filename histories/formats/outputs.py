@@ -1,6 +1,14 @@
 """Derives the outcome and the result of an operation from its output in Porcupine's format.
 
-docs/reference/formats.md lists the fields and their meanings.
+The output gives the result and the outcome:
+
+- `Value`, `Val`, `Result` or `Ret`, or an output that is not an object, is the result.
+- `Err` or `Error` is no error if empty, null or "OK". "Not found" or `ErrNoKey` means that a read found nothing, or
+  that another operation failed. `ErrVersion`, `BadVersion` or "precondition failed" mean failure. Other errors, such as
+  `ErrMaybe`, are indeterminate.
+- `Unknown` or `Timeout` true: indeterminate. A `Timeout` such as 5000 is a setting, and is ignored.
+- `Exists` or `Found` false: a read found nothing.
+- `Ok` or `Success` false: a compare-and-set or an acquire failed.
 
 Go writes `"Ok": false` even if the field was never set. For a compare-and-set or an acquire it means failure. For
 another function it counts only if that function has `"Ok": true` somewhere: then a read found nothing, and a write

@@ -1,4 +1,8 @@
-"""Renames fields and functions to Jepsen's names: common spellings, and the user's `--field` and `--function`."""
+"""Renames fields and functions to Jepsen's names: common spellings, and the user's `--field` and `--function`.
+
+If a field of a JSON or EDN history is missing, common spellings are used: `client` or `thread` for `process`; `op` or
+`method` for `f`; `val`, `arg` or `result` for `value`; `err` for `error`; and many names for `time`.
+"""
 
 from collections.abc import Iterator
 from functools import lru_cache

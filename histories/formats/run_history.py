@@ -1,4 +1,7 @@
-"""Reads the client operations of Fencepost's own `history.jsonl`. Faults and observations are skipped."""
+"""Reads Fencepost's own histories.
+
+Of a run directory or its `history.jsonl`, only the client operations are read. Faults and observations are skipped.
+"""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,6 @@
-"""Reads the events that S2's collector (s2-verification) writes, for the model `s2-stream`. Line order is time order.
+"""Reads the events that S2's collector writes.
+
+Check the events of s2-verification with `--model s2-stream`. Each record has one hash, and line order is time order:
 
     {"event": {"Start": {"Append": {"num_records": 1, "record_hashes": [7], ...}}}, "client_id": 2, "op_id": 4}
     {"event": {"Finish": {"AppendSuccess": {"tail": 12}}}, "client_id": 2, "op_id": 4}

@@ -1,6 +1,13 @@
-"""Opens the source of a history: a file, a run directory, standard input or a stream. It may be gzipped.
+"""Opens the source of a history. `Lines` yields its text, and can look ahead to detect the format.
 
-`Lines` yields the text line by line, and keeps only one line in memory. It can also look ahead to detect the format.
+A history is a file, a run directory of Fencepost, Jepsen or Maelstrom, or standard input (`-`), gzipped or not. Files
+are read line by line, but a JSON array and the formats of isolation checkers are held in memory as a whole.
+
+These are errors: a line over 512 MiB, nesting over 200 levels, a multi-line EDN string over 100,000 characters, an
+integer over 4,300 digits, and a time over 64 bits.
+
+`--timeout` (60 s) and `--memory` (2 GiB, enough for one to two million operations) also apply while reading. If either
+is reached, or the system runs out of memory, the verdict is `unknown`.
 """
 
 import gzip

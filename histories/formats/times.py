@@ -1,4 +1,14 @@
-"""Finds the time of each event, and makes all times of a history whole numbers in one unit."""
+"""Finds the time of each event, and makes all times of a history whole numbers in one unit.
+
+All times of a history must use one notation, and dates must all have a time zone or all have none. Times since 1970
+must have one unit. A JSON number with a fraction keeps about 16 digits, and at most 9 decimals. Times with fractions
+are multiplied to whole numbers, so that seconds become nanoseconds. `--json` and `fencepost convert` give these
+numbers. The option `staleness` is in the file's unit (seconds for dates), and may have a fraction.
+
+The first 10,000 events decide the field, and whether times have fractions. The field must be in invocations and in
+completions; a call's name in invocations goes with a return's name in completions. Of several fields, the one with the
+most distinct values is used. A note names it.
+"""
 
 from collections.abc import Iterator, Sequence
 from decimal import Decimal

@@ -1,8 +1,8 @@
 """Adds invocations to a history that has only completions, such as the example in Elle's README.
 
-Such a history does not say when an operation began. So each operation is assumed to begin as early as possible: when
-the previous operation of its process completed. Any violation that is found is then real. But real-time order cannot be
-checked. A model that depends on it gives `unknown` instead of `valid`, unless there is only one process.
+A history with only completions does not say when an operation began. So each is assumed to begin as early as possible:
+when the previous operation of its process completed. Any violation that is found is then real. But real-time order
+cannot be checked. A model that depends on it gives `unknown` instead of `valid`, unless there is only one process.
 """
 
 from collections.abc import Iterable, Iterator

@@ -1,8 +1,18 @@
 """Looks for unread fields that say when, or by whom, each event happened. Without them the order may be wrong.
 
-A field looks like a time if its name or its notation says so, or if it numbers all events and grows in each process.
-Such a field is never dropped silently. If the history has no other times, and the field contradicts the order of the
-lines, the history is rejected. Otherwise a note names the field.
+A field that is not used looks like a time if its name or notation says so, or if it numbers all events and grows in
+each process. It is never dropped silently:
+
+- If the history has no other times, and the field contradicts the order of the lines, the history is rejected. Add
+  `--field NAME=time`.
+- The history is also rejected if an event has this field but no time, or if the field orders events whose times are
+  equal.
+- It is rejected if seconds and their fraction are in two fields, such as `ts_sec` and `ts_nsec`, and neither orders the
+  events alone.
+- Without times, logs that were joined client by client are rejected if `index` gives another order, or if a time is
+  nested, a vector clock, or in an unknown notation.
+- It is rejected if only the intervals without a return have the field, and they have no error.
+- Otherwise the field is counted as left out. A note names it, unless it agrees with the times that are used.
 """
 
 from collections.abc import Collection, Iterator, Sequence

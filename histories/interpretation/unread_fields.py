@@ -1,7 +1,7 @@
-"""Handles fields that neither the format nor the model reads. Such a field is counted, or the history is rejected.
+"""Handles fields that neither the format nor the model reads.
 
-The history is rejected, with a suggested `--field` option, if the field could hold an argument, a result, a key or an
-outcome. That is the case if:
+Such a field is counted as left out. But the history is rejected, with a suggested `--field` option, if the field could
+hold an argument, a result, a key or an outcome. That is the case if:
 
 - its name suggests it (`res`, `new_val`, `status`, `register`);
 - it belongs to an operation in Porcupine's format, and is not always empty;
@@ -15,7 +15,8 @@ Fields about time, location or debugging (`node`, `latency_ms`, `trace_id`, `deb
 
 The message suggests an option only if a wrong guess could not hide a violation, or if the field's name supports it.
 Reading a field as the key splits the history, and reading it as the outcome removes operations. If only the values
-suggest such a meaning, the message asks.
+suggest such a meaning, the message asks. It never spells out an option with `ignore`; it says when that is safe. If
+lines have no process, a field such as `p` or `who` is suggested as the process.
 """
 
 from collections import Counter

@@ -57,7 +57,7 @@ _WEAKER = {
     "read-committed": ("read-uncommitted",),
 }
 
-_ALIASES = {
+ALIASES = {
     "pl-1": "read-uncommitted",
     "pl-2": "read-committed",
     "pl-2l": "monotonic-view",
@@ -240,11 +240,11 @@ def canonical(model: str) -> str:
     """Resolve an alias of a model. Raises InputError for an unknown model."""
     name = model.lower().replace("_", "-").replace(" ", "-")
     name = name.lstrip(":")
-    name = _ALIASES.get(name, name)
+    name = ALIASES.get(name, name)
     if name not in _IMPLIED_MODELS and name not in SINGLE_OBJECT:
         raise InputError(
             f"{model!r} is not a known consistency model; choose from "
-            f"{', '.join((*models(), *SINGLE_OBJECT, *_ALIASES))}"
+            f"{', '.join((*models(), *SINGLE_OBJECT, *ALIASES))}"
         )
     return name
 

@@ -1,7 +1,15 @@
-"""The definition of each transaction anomaly, in Markdown for the reference.
+"""The definition of each transaction anomaly and isolation level, in Markdown for the reference.
 
-`tests/checkers/anomalies/examples` has an example history of each.
+A transaction *sees* another if it reads one of its writes. Plain levels do not order the transactions of one process:
+`serializable` lets a process miss its own last commit. In `strong-session` levels, each process commits in order, and
+from `read-atomic` upwards it sees its earlier transactions. `strong` levels and `strict-serializable` require the same
+of every transaction that completed before another began.
+
+As in Elle, levels that imply none of `read-atomic`, `consistent-view` and `repeatable-read` let a transaction miss its
+own write. `--option anomalies=internal` forbids that.
 """
+
+# `tests/checkers/anomalies/examples` has an example history of each anomaly.
 
 from fencepost.checkers.anomalies.transactions.consistency import (
     CAUSALITY,
@@ -73,4 +81,32 @@ LIST_KINDS = {
 REGISTER_KINDS = {
     **_SHARED,
     "cyclic-versions": "The assumed version order (see the options) puts two versions of a key each before the other.",
+}
+
+#: A level that begins with `strong-` and is not listed adds an order to a listed one.
+LEVELS = {
+    "read-uncommitted": "No G0. Always decided, except for lists with aborted or contradictory reads.",
+    "read-committed": "No G0 or G1. Reads may go back in time.",
+    "monotonic-atomic-view": "After a transaction sees another, its later reads miss none of that one's writes.",
+    "read-atomic": "`monotonic-atomic-view` for all reads of a transaction. They are repeatable and show its writes.",
+    "causal-cerone": "`read-atomic`, and seeing is transitive.",
+    "strong-session-monotonic-atomic-view": "Biswas and Enea's read committed.",
+    "strong-session-read-atomic": "Biswas and Enea's read atomic.",
+    "strong-session-causal": "Biswas and Enea's causal consistency.",
+    "prefix": "Each transaction sees a prefix of one commit order.",
+    "snapshot-isolation": "`prefix`, and of two writers of a key one sees the other.",
+    "serializable": "Transactions ran one at a time.",
+    "strict-serializable": "`serializable` in real-time order.",
+    "repeatable-read": "Equivalent to `serializable` here, because there are no predicate reads.",
+    "view-serializable": "Equivalent to `serializable` here.",
+    "update-atomic": "`read-atomic`, and of two writers of a key one sees the other. Checked as `read-atomic` plus "
+    "lost updates.",
+    "parallel-snapshot-isolation": "`causal-cerone` plus `update-atomic`; no G-single. Decided if the order of all "
+    "writes is known.",
+    "cursor-stability": "Only lost updates are checked.",
+    "monotonic-view": "Checked as `monotonic-atomic-view`.",
+    "monotonic-snapshot-read": "Checked as `monotonic-atomic-view`.",
+    "consistent-view": "No G-single. Decided if the order of all writes is known.",
+    "forward-consistent-view": "Checked as `consistent-view`.",
+    "update-serializable": "`consistent-view`, and no G-update.",
 }

@@ -1,7 +1,13 @@
 """What a history of transactions can prove: the reads that were checked, and the gaps that prevent VALID.
 
-Levels without real time permit a database that drops every write and returns the initial state to every read, because
-all readers can be ordered first. Such a history shows nothing about isolation, so it is not evidence for any level.
+Unless an anomaly counts, the verdict is UNKNOWN if:
+
+- no read shows another transaction's write (except in write skew). Levels without real time permit a database that
+  drops every write, because all readers can be ordered first;
+- a read shows a value that was never written: record the initial writes, or give a register's first value with
+  `--initial`;
+- a value was written to one key twice, or the initial value to a register;
+- an `ok` completion lacks a micro-operation of its invocation.
 """
 
 from typing import Any

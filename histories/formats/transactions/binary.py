@@ -1,9 +1,10 @@
 """Reads the two binary formats in which PolySI's example histories are published.
 
-dbcop's `history.bincode` is little-endian. It has five numbers and three strings that describe the run, and then the
-sessions. Each list and string begins with its length.
+`dbcop-bincode` is the `history.bincode` of dbcop of 2019, or its folder. It is little-endian. It has five numbers
+and three strings that describe the run, and then the sessions. Each list and string begins with its length.
 
-Cobra writes one big-endian `.log` for each session. A record is a letter and its numbers: `S` (start) and `C` (commit)
+`cobra` is a folder with one big-endian `T*.log` for each session, without timestamps.
+A record is a letter and its numbers: `S` (start) and `C` (commit)
 with the transaction; `W` with the write's id, the key and a hash of the value; `R` with the writer's transaction and
 the same three. The id of a write is unique, so it serves as the value.
 """

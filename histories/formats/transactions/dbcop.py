@@ -1,4 +1,4 @@
-"""Reads dbcop's histories, in JSON or in its text notation. `binary` reads its `history.bincode`.
+"""Reads dbcop's histories, in JSON or in its text notation.
 
 JSON is a list of sessions, each a list of transactions, optionally in the field `data` of an object:
 

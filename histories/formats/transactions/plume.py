@@ -1,4 +1,6 @@
-"""Reads the text format of Plume and PolySI, which AWDIT reads too. Each line is one read or write:
+"""Reads Plume's format.
+
+In the text format of Plume, PolySI and AWDIT, each line is one read or write:
 
     w(key,value,session,transaction)
     r(1,5,0,17)

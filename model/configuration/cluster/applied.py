@@ -1,7 +1,17 @@
 """Chooses the one value of each setting that the model uses, from the files of all nodes.
 
-`precedence` says whose value Kafka uses. If that leaves several values, because nodes differ, because topics can be
-created in two ways or because the release is unknown, the weakest counts.
+`advise`, `run` and `campaign` simulate one value for all nodes. If the table leaves several, the weakest counts: the
+fewest replicas, the lowest minimum, unclean elections, the rarest flush and the longest timeout. For settings without
+such an order, the most common value counts.
+
+- Both ways of creating a topic count, unless all brokers have `auto.create.topics.enable=false`.
+- If the release is unknown, the rules of 4.0 and of all later releases count. Give `--kafka-version`.
+- For an upgraded cluster without eligible leader replicas, add `eligible.leader.replicas.enable=false` to a file.
+- Without a controller's file, the controllers are assumed to have the brokers' settings. The exception is
+  `min.insync.replicas` with eligible leader replicas, which is then assumed to be 1. If the release is unknown too,
+  `advise` simulates the brokers' minimum, and rows that depend on it, such as `power-several-down`, are `UNKNOWN`
+  unless they lose data anyway.
+- Files do not show a cluster default. Add the output of `kafka-configs --describe --all`, or use `--bootstrap-server`.
 """
 
 from collections import Counter

@@ -1,6 +1,13 @@
-"""Whose value of a setting Kafka uses: the topic's, the cluster default, the broker's or the controller's.
+"""Whose value of a setting Kafka uses. `RULES` is the table.
 
-`RULES` is the table. tests/conformance/test_precedence.py confirms it on real clusters whose nodes differ.
+A setting can be made on a topic, as a cluster default (`kafka-configs --entity-default`), in a broker's file or in a
+controller's file. Kafka takes the first place in the table that sets it, or else its own default. A value anywhere else
+has no effect. A combined node is both broker and controller. With ZooKeeper, any broker can be the controller.
+
+tests/conformance/test_precedence.py confirms the table on Kafka 3.9.1 in both modes, 4.1.0, and 4.4.0 with and without
+eligible leader replicas, on clusters whose nodes differ. Flush intervals are confirmed as brokers report them. Older
+releases are not tested. KRaft before 3.9 held no unclean elections by itself; Fencepost still assumes that it does.
+
 Sources: KIP-226 (dynamic defaults), KIP-464 (CreateTopics without a replication factor), KIP-966 (eligible leader
 replicas) and KAFKA-19655 (topics that are created on first use).
 """
@@ -91,13 +98,13 @@ RULES = (
     Rule(("broker.session.timeout.ms", "unclean.leader.election.interval.ms"), (Holder.CONTROLLER,), "kraft"),
 )
 #: Outside the table, controllers read the settings that begin like this, and brokers read the rest.
-_OF_CONTROLLERS = ("controller.", "metadata.", "leader.imbalance.check.interval.seconds", "auto.leader.rebalance.")
+OF_CONTROLLERS = ("controller.", "metadata.", "leader.imbalance.check.interval.seconds", "auto.leader.rebalance.")
 
 
 def rules_for(name: str, situation: Situation) -> list[Rule]:
     """Return the rules that decide a setting: one for each way of creating a topic if that matters, else one."""
     found = [rule for rule in RULES if name in rule.names and rule.holds_in(situation)]
-    by_controllers = situation.mode == "kraft" and name.startswith(_OF_CONTROLLERS)
+    by_controllers = situation.mode == "kraft" and name.startswith(OF_CONTROLLERS)
     return found or [Rule((name,), (Holder.CONTROLLER if by_controllers else Holder.BROKER,))]
 
 
