@@ -20,6 +20,8 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.kinds.protocol import CloseIdle, ExpireLogin, StaleMetadata
 
 GENERATED = "generated"
+#: The first runs start one after another. Processes need the most CPU at their start, and would delay the clusters.
+_START_GAP_S, _ALL_STARTS_S = 2, 15
 #: The kinds of fault that only some applications meet.
 _NEEDS = {
     ExpireLogin.name: "clients that log in (--user)",
@@ -79,11 +81,12 @@ class ApplicationSubject:
             application_kinds(plan.draw_from, profile.mode),
             plan.hits_instances and bool(keeps_position),
             plan.longest_timeout_us,
-            plan.episode_factor,
         )
         return self.reference.run(GENERATED, seed, faults)._replace(is_quiet=True)
 
     def run_seed(self, config: CampaignConfig, seed: int) -> SeedOutcome:
+        if not self.plan.is_exact and (place := seed - config.first) < config.jobs:
+            time.sleep(place * min(_START_GAP_S, _ALL_STARTS_S / config.jobs))
         began_s, cpu_s = time.monotonic(), time.process_time()
         with ending_cleanly():
             run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)

@@ -74,12 +74,10 @@ def generate_faults(
     kinds: Sequence[str],
     hits_instances: bool,
     longest_timeout_us: int,
-    episode_factor: int = 1,
 ) -> list[dict[str, Any]]:
     """Return a schedule for an application that has reached some point.
 
     hits_instances: its own processes are targets too. longest_timeout_us: no fault is much longer.
-    episode_factor: as in `Plan`.
     """
     is_long = rng.chance(1, _LONG_ONE_IN)
     limit_us = longest_timeout_us if is_long else min(longest_timeout_us, _SHORT_TIMEOUT_US)
@@ -92,7 +90,7 @@ def generate_faults(
         outages = [entry for entry in swarm.entries if entry[0].name == _OUTAGE]
         faults += replace(swarm, entries=outages).episode(0)[0] if is_slow and outages else []
         swarm = swarm.narrowed()
-        for number in range(1, 2 if is_slow else 1 + rng.between(2, 7 * episode_factor)):
+        for number in range(1, 2 if is_slow else 1 + rng.between(2, 7)):
             faults += swarm.episode(number)[0]  # the time only makes the names of its faults unique
     return [replace(fault, draws=place).to_data() for place, fault in enumerate(faults)]
 

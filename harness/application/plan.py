@@ -92,7 +92,6 @@ class Plan:
     hits_instances: generated faults may kill, stop and pause the application.
     longest_timeout_us: generated faults outlast the clients' timeouts up to this one.
     reduced_rules: the failures of only so many rules are repeated and shrunk; None for all.
-    episode_factor: a seed has up to so many times the episodes of faults, for a command with several kinds of client.
     """
 
     command: Command
@@ -110,7 +109,6 @@ class Plan:
     hits_instances: bool = True
     longest_timeout_us: int = 60_000_000
     reduced_rules: int | None = None
-    episode_factor: int = 1
     time: Time = field(default_factory=Time)
 
     @property

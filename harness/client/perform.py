@@ -20,6 +20,7 @@ from fencepost.harness.client.jobs import Job, jobs_of
 from fencepost.harness.client.protocol import Library, Translator
 from fencepost.harness.client.table import Table, outcomes_of
 from fencepost.harness.client.transcript import Transcript
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.text.printer import Printer
 from fencepost.histories.durations import duration
@@ -60,7 +61,8 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     """Run the driver once in all its roles, and check it. Raises InputError."""
     assert isinstance(plan, ClientPlan)
     jobs = jobs_of(run.seed, plan.library.unsupported, plan.properties, is_plain=run.name == NO_FAULTS)
-    with hiding_secrets(plan.properties), plan.new_cluster(run._replace(instances=len(jobs)), watch) as cluster:
+    run = run._replace(instances=len(jobs))
+    with infrequent_gc(), hiding_secrets(plan.properties), plan.new_cluster(run, watch) as cluster:
         plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
         jobs = [job | {"properties": plan.properties} for job in jobs]
         watch.begin("running")

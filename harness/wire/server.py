@@ -90,6 +90,8 @@ class WireServer:
         self._lock = threading.RLock()
         self._thread = threading.Thread(target=self._serve, name="fencepost cluster", daemon=True)
         self._is_stopping = False
+        #: When the thread wakes by itself, on the clock of `_next_real_us`.
+        self._wakes_us = 0
         self._woken, self._waker = socket.socketpair()
         self._waker.setblocking(False)
         self._selector.register(self._woken, selectors.EVENT_READ)
@@ -160,8 +162,9 @@ class WireServer:
                     self._run_due()
                     self._update_ports()
             finally:
-                with contextlib.suppress(OSError):
-                    self._waker.send(b"\0")
+                if self._is_stopping or self._output or self._next_real_us() < self._wakes_us:
+                    with contextlib.suppress(OSError):
+                        self._waker.send(b"\0")
 
     def inject(self, faults: Sequence[dict[str, Any]]) -> None:
         """Add faults, whose times count from now. Those at time 0 have begun on return. Raises InputError."""
@@ -222,6 +225,10 @@ class WireServer:
     def _now_us(self) -> int:
         return time.monotonic_ns() // 1000 - self._zero_us
 
+    def _next_real_us(self) -> int:
+        """Return when the next event is due, on the machine's monotonic clock."""
+        return self.execution.cluster.simulation.scheduler.next_us + self._zero_us
+
     def _catch_up(self, due_us: int | None = None) -> None:
         """Advance to the wall clock. due_us: when this should have happened, if that is before the next event."""
         cluster, now_us = self.execution.cluster, self._now_us()
@@ -258,7 +265,7 @@ class WireServer:
                     self._run_due()
                     self._send_output()
                     self._update_ports()
-                    sleep_us = scheduler.next_us - self._now_us()
+                    sleep_us, self._wakes_us = scheduler.next_us - self._now_us(), self._next_real_us()
                 ready = self._selector.select(max(0, sleep_us) / 1_000_000)
         except Exception as error:
             with self._lock:

@@ -1,7 +1,7 @@
 // A driver for Kafka's Java client. In examples/drivers (-Dkafka.version=3.9.1 chooses another version):
 //
 //   mvn -q -f java dependency:copy-dependencies && javac -cp 'java/target/dependency/*' -d java/target java/Driver.java
-//   fencepost client -- java -XX:TieredStopAtLevel=1 -cp 'java/target:java/target/dependency/*' Driver
+//   fencepost client -- java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp 'java/target:java/target/dependency/*' Driver
 
 import com.google.gson.Gson;
 import com.google.gson.JsonObject;

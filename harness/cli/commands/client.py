@@ -75,7 +75,6 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
         draw_from=options["faults"],
         name="client",
         reduced_rules=1,
-        episode_factor=2,
         library=library,
         properties=properties,
     )

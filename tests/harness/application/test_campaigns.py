@@ -134,8 +134,10 @@ def test_a_campaign_is_resumed_only_with_the_same_command(fencepost: Command) ->
     code, rest = executed(fencepost, *options, "--resume", *program(counted, "true"))
     assert (code, rest["done"], 0 < first["done"] < 4) == (0, 4, True)
     assert len(Path("runs").read_text()) == 4 + 2  # each command begins with a run without faults
-    code, _, err = fencepost("exec", "--topic", "orders:1", *options, "--resume", *program(counted, "false"))
-    assert (code, "--resume" in err) == (254, True)
+    other = fencepost(
+        "exec", "--topic", "orders:1", *options, "--time-limit", "1ms", "--resume", *program(PRODUCER, "1")
+    )
+    assert "had no interrupted campaign with these options" in " ".join(other[2].split())
 
 
 @pytest.mark.soak
