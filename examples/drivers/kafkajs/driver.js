@@ -150,8 +150,10 @@ async function report(batch, client) {
   const step = nextStep()
   if (step.commit && !job.consumer['enable.auto.commit']) {
     const offset = nextOffset(batch)
-    await call('commitOffsets', () => client.commitOffsets([{ topic, partition, offset: `${offset}` }]))
-    say('offsets_committed', { offsets: [{ topic, partition, offset }], success: true })
+    // An error must not leave eachBatch, because KafkaJS would rightly pass the batch again.
+    const success = await call('commitOffsets', () => client.commitOffsets([{ topic, partition, offset: `${offset}` }]))
+      .then(() => true, () => false)
+    say('offsets_committed', { offsets: [{ topic, partition, offset }], success })
   }
   await sleep(step.pause_ms)
 }
