@@ -70,6 +70,8 @@ def _failure(
     request = rng.weighted(weighted)
     error, is_applied = rng.choice(errors[request])
     times = {"times": rng.between(1, 3), "duration_us": _PATIENCE_US} if rng.chance(1, 2) else {}
+    # A client has most to get right if one leader fails while the others succeed.
+    fault |= {"target": {"role": "broker"}} if request in _WEIGHTS and rng.chance(1, 3) else {}
     return [{**fault, "request": request, "error": error, "applied": is_applied, "realistic": True, **times}]
 
 
