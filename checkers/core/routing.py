@@ -40,6 +40,7 @@ class Consumer:
     _handled: ClassVar[dict[str, tuple[tuple[type[Event], ...], tuple[str, ...]]]] = {}
 
     def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
         own = {name: method.handled for name, method in vars(cls).items() if hasattr(method, "handled")}
         cls._handled = {**cls._handled, **own}
         named = tuple(one for classes, _ in cls._handled.values() for one in classes if one is not Event)

@@ -116,7 +116,7 @@ class BaseChecker(Consumer):
         if rule not in self.rules:
             raise ValueError(f"{rule.name} is not in {type(self).__name__}.rules; add it there")
         events = (*sorted({*others, *cause.events} - {event.index}), event.index)
-        decision = self.state.policy.decide(Finding(cause, rule.assumes, event.time_us, events, key or event.key))
+        decision = self.state.policy.decide(Finding(cause, rule.assumes, events, key or event.key))
         counts = self.counts if decision.reason is None else self._expected_counts
         counts[rule.name] = counts.get(rule.name, 0) + 1
         if counts[rule.name] > KEPT_PER_RULE:

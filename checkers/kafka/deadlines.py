@@ -15,7 +15,7 @@ from typing import Any, ClassVar, NamedTuple
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, POSTPONED, Cause
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
@@ -141,17 +141,21 @@ class DeadlineChecker(BaseChecker):
             due_us = start.time_us + deadline.within_us
             self._earliest_us = min(self._earliest_us, due_us)
             if event.time_us > due_us:
-                due_us = self._due_us(deadline, Clock(node, key, start))
+                due_us = self._due_us(deadline, Clock(node, key, start), event.time_us)
             if event.time_us > due_us:
                 self._missed.add((deadline, node, key, start.time_us))
                 self._report_missed(deadline, Clock(node, key, start), due_us, event)
             else:
                 self._next_us = min(self._next_us, due_us)
 
-    def _due_us(self, deadline: Deadline, clock: Clock) -> int:
+    def _due_us(self, deadline: Deadline, clock: Clock, now_us: int) -> int:
+        """Return the deadline of a clock that has used up its time. Count it once if a fault has postponed it."""
         ready_since, start_us = self.state.faults.ready_since, clock.start.time_us
         starts_us = [max(start_us, ready_since(needs)) + needs.extra_us for needs in deadline.needs(clock)]
-        return min(starts_us, default=FOREVER_US) + deadline.within_us
+        due_us = min(starts_us, default=FOREVER_US) + deadline.within_us
+        if starts_us and now_us <= due_us and self.is_new(deadline, clock.node, clock.key, start_us):
+            self.skip(deadline.rule, POSTPONED)
+        return due_us
 
     def _report_missed(self, deadline: Deadline, clock: Clock, due_us: int, event: Event) -> None:
         key, now = clock.key.partition("/")[0], seconds(event.time_us)

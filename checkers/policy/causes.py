@@ -44,6 +44,11 @@ UNREGISTERED = Reason("unregistered-on-request", "An administrator unregistered 
 BUSY_APPLICATION = Reason("busy-application", "An application did not poll, or an ACL kept it out of its group.")
 MOVED_CLOCK = Reason("moved-clock", "A fault moved the wall clock with which the node measures that time.")
 RESUMED_EPOCH = Reason("resumed-epoch", "ZooKeeper mode: a leader or coordinator restarted within its epoch.")
+POSTPONED = Reason("postponed-by-fault", "A fault on a node that the rule needs has postponed its time limit.")
+DELETED_TOPIC = Reason("deleted-topic", "A client asked to delete the topic, and so the rule's subject may be gone.")
+NOT_OBSERVED = Reason(
+    "not-observed", "The history lacks what the rule compares, such as the partitions of a pipeline's worker."
+)
 CATASTROPHE = Reason("beyond-what-is-promised", "A catastrophic fault had destroyed what the rule rests on.")
 
 REASONS = (
@@ -65,6 +70,9 @@ REASONS = (
     BUSY_APPLICATION,
     MOVED_CLOCK,
     RESUMED_EPOCH,
+    POSTPONED,
+    DELETED_TOPIC,
+    NOT_OBSERVED,
 )
 
 

@@ -1,5 +1,6 @@
 """What forced and catastrophic faults have destroyed, as far as the history shows it."""
 
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.observations import METADATA_LOG, has_transactions
@@ -8,7 +9,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.vocabulary import DiskLost, Injected
+from fencepost.histories.vocabulary import DiskLost, Injected, Recovered
 
 _METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
 _EPOCH_FILES = ("quorum-state", "zookeeper-accepted-epoch", "zookeeper-current-epoch")
@@ -40,9 +41,9 @@ class ForcedLosses:
 
 
 class Destruction(NamedTuple):
-    """When an assumption first stopped holding, and the fault that did it."""
+    """The event with which an assumption first stopped holding, and the fault that did it."""
 
-    time_us: int
+    event: Event
     fault: str
 
 
@@ -50,10 +51,15 @@ class Catastrophes:
     """The assumptions that catastrophic faults (`beyond` in their events) have destroyed.
 
     A fault that destroys nothing durable changes nothing: a quorum that loses power keeps what it has committed.
+    The effect ends when all servers have recovered, unless committed metadata is gone: Kafka cannot get that back.
     """
 
     def __init__(self, header: dict[str, Any]) -> None:
-        self.consumes = frozenset({*header.get("beyond", ()), "disk-lost"})
+        self.consumes = frozenset({*header.get("beyond", ()), "disk-lost", Recovered.F})
+        #: The event in which all servers ran and agreed again.
+        self.recovered: Event | None = None
+        #: Whether a finding has shown that the loss of the quorum's disks had an effect.
+        self.has_lost_metadata = False
         self.destroyed: dict[Assumption, Destruction] = {}
         #: The partitions that have lost records. Transactions and internal topics carry a loss to other partitions.
         self._partitions: set[str] = set()
@@ -68,12 +74,21 @@ class Catastrophes:
         if isinstance(event, Injected) and event.error is None:
             self._take_fault(event)
         elif isinstance(event, DiskLost) and event.node in self._hit:
-            self._take_loss(event, Destruction(event.time_us, self._hit[event.node]))
+            self._take_loss(event, Destruction(event, self._hit[event.node]))
+        elif isinstance(event, Recovered):
+            self.recovered = event
 
-    def has_destroyed(self, assumption: Assumption, time_us: int, key: str | None) -> bool:
-        """Whether a finding about `key` at that time cannot rely on the assumption."""
-        if assumption not in self.destroyed or self.destroyed[assumption].time_us > time_us:
+    def end_of(self, assumption: Assumption) -> Event | None:
+        """Return the event from which an assumption that was destroyed holds again, if there is one yet."""
+        return None if assumption == Assumption.METADATA and self.has_lost_metadata else self.recovered
+
+    def has_destroyed(self, assumption: Assumption, events: Sequence[int], key: str | None) -> bool:
+        """Whether a finding about `key` that the events with these indexes show cannot rely on the assumption."""
+        if assumption not in self.destroyed or self.destroyed[assumption].event.index > max(events):
             return False
+        if (end := self.end_of(assumption)) is not None and end.index < min(events):
+            return False
+        self.has_lost_metadata |= assumption == Assumption.METADATA
         is_partition = key is not None and key.rpartition("-")[2].isdecimal()
         is_spared = is_partition and key not in self._partitions and not self._may_spread
         return assumption != Assumption.RECORDS or not is_spared
@@ -84,7 +99,7 @@ class Catastrophes:
             if event.beyond:
                 self._hit[node], self._just_hit[node] = f"{event.f} of node {node}", None
                 if has_trait(event.f, Trait.MOVES_CLOCK):
-                    self.destroyed.setdefault(Assumption.TIME, Destruction(event.time_us, self._hit[node]))
+                    self.destroyed.setdefault(Assumption.TIME, Destruction(event, self._hit[node]))
 
     def _take_loss(self, event: DiskLost, destruction: Destruction) -> None:
         file, was_synced = event.key.partition("/")[0], event.wiped or event.damaged

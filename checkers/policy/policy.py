@@ -17,7 +17,6 @@ class Finding(NamedTuple):
 
     cause: Cause
     assumes: tuple[Assumption, ...] = ()
-    time_us: int = 0
     events: tuple[int, ...] = ()
     key: str | None = None
 
@@ -85,8 +84,8 @@ def _forced_fault(policy: Policy, finding: Finding, decision: Decision) -> Decis
 
 
 def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
-    """After a catastrophic fault has destroyed what a finding's rule assumes, the finding is an expected loss."""
-    is_void = any(policy.catastrophes.has_destroyed(each, finding.time_us, finding.key) for each in finding.assumes)
+    """A finding is expected if a catastrophic fault has destroyed what its rule assumes, until all servers recover."""
+    is_void = any(policy.catastrophes.has_destroyed(each, finding.events, finding.key) for each in finding.assumes)
     return decision._replace(reason=CATASTROPHE) if is_void and decision.reason is None else None
 
 

@@ -7,7 +7,8 @@ This loss is never expected.
 
 *Wiped quorum.* Before the leader started, so many voters had lost synced metadata that the quorum could forget
 committed metadata, and the committed metadata does contradict itself. (The quorum's own rules check whether the voters
-had lost it at the same time.)
+had lost it at the same time.) The forgotten records must name the topic, and the lost record's epoch must have begun
+before.
 
 *Fork.* The record is at an offset at which the replicas may differ, or the leader has it after such an offset (`Fork`).
 
@@ -155,7 +156,7 @@ class LossCauses:
         if isr is not None:
             why = f"The record was acknowledged while the leader's ISR was {list(isr)}"
             return Cause(None, f"{why}, which is below min.insync.replicas")
-        if self.has_quorum_forgotten(start.event.index):
+        if self.has_quorum_forgotten(start.event.index) and self._is_forgotten(partition, entry):
             wipes = tuple(self._wiped[node] for node in sorted(self._wiped))
             return Cause(causes.QUORUM_WIPED, "Too few voters still had the metadata on their disks", wipes)
         fork = partition.fork_behind(entry, start.entries)
@@ -169,6 +170,11 @@ class LossCauses:
         if fault is not None:
             return self._lost_by_disk(partition, start, fault)
         return Cause(None, "There was no unclean election, and no disk fault took the record from this broker")
+
+    def _is_forgotten(self, partition: PartitionLedger, entry: LogEntry) -> bool:
+        """Whether the quorum has forgotten a change of this topic, and may have given out the entry's epoch again."""
+        epochs = (one.epoch for one in partition.starts if one.event.index < (self._view.contradicted or 0))
+        return partition.topic_id in self._view.forgotten and entry.epoch <= max(epochs, default=entry.epoch)
 
     def _unclean(self, partition: PartitionLedger, start: LeaderStart, entry: LogEntry, election: Election) -> Cause:
         certain, indeterminate = self._requests.unclean_election(partition.key, election)

@@ -168,6 +168,7 @@ class MetadataView(Consumer):
     removed: topic id -> its removal. created: topic id -> the index of the event that created it.
     registered: index of a `metadata-applied` -> the brokers that registered in its batch.
     contradicted: the index of the first event whose records contradict earlier ones, or None.
+    forgotten: the ids of the topics that are named in such records, or in those that the quorum has forgotten.
     lowest_min_isr: topic id -> the lowest min.insync.replicas that the topic has had, if the history shows one. The
     lowest value counts, because a broker may not know the latest change.
     highest_min_isr: likewise the highest.
@@ -189,6 +190,7 @@ class MetadataView(Consumer):
         self.created: dict[str, int] = {}
         self.registered: dict[int, list[int]] = {}
         self.contradicted: int | None = None
+        self.forgotten: set[str | None] = set()
         self.lowest_min_isr: dict[str, int] = {}
         self.highest_min_isr: dict[str, int] = {}
         self.created_us: dict[str, int] = {}
@@ -258,6 +260,9 @@ class MetadataView(Consumer):
                 self.new_records.append((offset, kind, fields))
             elif self.contradicted is None and self._records.get(offset, (kind, fields)) != (kind, fields):
                 self.contradicted = event.index
+                self.forgotten.update(old.get("topic_id") for at, (_, old) in self._records.items() if at >= offset)
+            if self.contradicted is not None and self._records.get(offset) != (kind, fields):
+                self.forgotten.add(fields.get("topic_id"))
         if self.new_records:
             changes = Changes()
             known = [

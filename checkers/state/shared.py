@@ -44,6 +44,12 @@ class SharedState:
         created = self.metadata.created.get(topic_id, 0)
         return self.ledger.requests.is_deletion_requested(topic_of(partition), topic_id, created)
 
+    def may_be_migrating(self, broker: int) -> bool:
+        """Whether a broker may run in ZooKeeper mode with the migration enabled, or has left it in a rollback."""
+        if self.metadata.is_migrated:
+            return self.metadata.on_zookeeper.get(broker, True)
+        return any(step.node_ == broker for step in self.timeline.all(ev.MigrationStep))
+
     def needed_by(self, operation: ev.TransactionalOperation) -> list[str]:
         """Return the partitions to which a completed `txn` wrote records or offsets, or wanted to."""
         if not isinstance(operation, ev.Txn):

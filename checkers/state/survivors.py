@@ -16,7 +16,7 @@ from fencepost.checkers.state.metadata_view import key_of, topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
 
 #: internal topic -> the setting with its replication factor
 _FACTORS = {
@@ -113,6 +113,30 @@ class Survivors:
             if topic in _FACTORS and not any(topic_of(name) == topic for name in metadata.partitions):
                 found.append(self.not_created(topic, int(metadata.setting(topic, _FACTORS[topic], "3"))))
         return first_expected(found)
+
+    def seen_unavailable(self, place: str) -> Cause:
+        """Like `unavailable` on a real cluster, by the last poll of a partition or by the settings of its topic."""
+        seen, setting = self._state.timeline.last(NOW, ev.LeaderSeen, key=place), self._state.metadata.setting
+        is_state = place.startswith(TRANSACTIONS_TOPIC)
+        minimum = ("transaction.state.log.min.isr", "2") if is_state else ("min.insync.replicas", "1")
+        wanted = int((self._header.get("topic_config") or {}).get(minimum[0]) or setting(topic_of(place), *minimum))
+        if seen is not None:
+            failed, replicas = sorted(self.failed.intersection(seen.replicas)), len(seen.replicas)
+        elif place in _FACTORS:
+            failed = sorted(self.failed.intersection(self._header.get("brokers") or ()))
+            replicas = int(setting(place, _FACTORS[place], "3"))
+        else:
+            return NO_CAUSE
+        if failed and (replicas - len(failed) < wanted or (seen is not None and not self.among(seen.isr))):
+            return Cause(NODE_MISSING, f"{place} needs the brokers {failed}, which have failed permanently")
+        return NO_CAUSE
+
+    def seen_home(self, transactional_id: str) -> str:
+        """Return an id's partition on a real cluster, or only the topic if that was not polled."""
+        keys = {
+            seen.key for seen in self._state.timeline.all(ev.LeaderSeen) if topic_of(seen.key) == TRANSACTIONS_TOPIC
+        }
+        return f"{TRANSACTIONS_TOPIC}-{group_partition(transactional_id, len(keys))}" if keys else TRANSACTIONS_TOPIC
 
     def stuck_transaction(self, transactional_id: str, *places: str) -> Cause:
         """Explain why an id cannot go on: it needs its coordinator, the partitions of its last state, and `places`."""

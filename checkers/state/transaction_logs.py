@@ -16,7 +16,8 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
 COMMIT, ABORT = "COMMIT", "ABORT"
-ONGOING = "Ongoing"
+#: An id that has expired is Dead.
+EMPTY, ONGOING, DEAD = "Empty", "Ongoing", "Dead"
 #: The states that hold a decision -> the marker for it.
 PREPARED = {"PrepareCommit": COMMIT, "PrepareAbort": ABORT}
 COMPLETED = {"CompleteCommit": COMMIT, "CompleteAbort": ABORT}
@@ -33,6 +34,11 @@ class Written:
         self.event = event
         self.producer_id, self.producer_epoch = producer[:2]
         self.replicated: ev.HighWatermark | ev.LeaderStart | ev.TxnStateWritten | None = None
+
+    @property
+    def producer(self) -> tuple[int, int]:
+        """The producer id and the epoch."""
+        return self.producer_id, self.producer_epoch
 
 
 class Appended(Written):

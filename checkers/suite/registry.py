@@ -22,10 +22,13 @@ from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.derived.metadata import Images, ZkCaches
 from fencepost.checkers.kafka.derived.rows import Indexes
 from fencepost.checkers.kafka.derived.stable_offsets import StableOffsets
+from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
+from fencepost.checkers.kafka.groups.consumer_requests import ConsumerRequests
 from fencepost.checkers.kafka.groups.convergence import Convergence
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.delivery import Delivery
 from fencepost.checkers.kafka.groups.ownership import Ownership
+from fencepost.checkers.kafka.groups.sessions import Sessions
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
@@ -39,6 +42,7 @@ from fencepost.checkers.kafka.migration.dual_writes import DualWrites
 from fencepost.checkers.kafka.migration.handover import Handover
 from fencepost.checkers.kafka.migration.progress import DuringMigration, MigrationProgress
 from fencepost.checkers.kafka.migration.strays import StrayReplicas
+from fencepost.checkers.kafka.offsets.commit_requests import CommitRequests
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
 from fencepost.checkers.kafka.offsets.deletions import OffsetDeletions
 from fencepost.checkers.kafka.offsets.owners import OffsetOwners
@@ -72,6 +76,7 @@ from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.offsets import TransactionalOffsets
 from fencepost.checkers.kafka.transactions.progress import TransactionProgress
 from fencepost.checkers.kafka.transactions.reads import TransactionReads
+from fencepost.checkers.kafka.transactions.requests import TransactionRequests
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
 from fencepost.checkers.kafka.zookeeper.client_locks import ClientLocks
 from fencepost.checkers.kafka.zookeeper.client_losses import ClientLosses
@@ -111,6 +116,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     OffsetOwners,
     MetadataEntries,
     OffsetDeletions,
+    CommitRequests,
     LatestOffsets,
     ConsultedAcls,
     Reassignments,
@@ -122,7 +128,11 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Markers,
     TransactionalOffsets,
     TransactionTimeouts,
+    TransactionRequests,
     ConsumerGroupStates,
+    ClassicRequests,
+    ConsumerRequests,
+    Sessions,
     Ownership,
     Delivery,
     Convergence,

@@ -16,7 +16,17 @@ from fencepost.nemesis.kinds import KINDS
 CONTEXT, UNUSUAL, CONTRARY = 0, 2, 5
 #: The traffic inside quorums, and other observations that come hundreds of times a second without changing a role.
 _RAFT_TRAFFIC = ("raft-append", "raft-fetch", "raft-high-watermark")
-TRAFFIC = frozenset((*_RAFT_TRAFFIC, "zk-append", "zk-apply", "zk-answered", "zk-watch", "authorised", "derived-state"))
+#: The requests to coordinators, heartbeats included. Other observations say what a coordinator decided.
+EXCHANGES = frozenset(("group-request", "group-response", "txn-request", "txn-response"))
+TRAFFIC = EXCHANGES | {
+    *_RAFT_TRAFFIC,
+    "zk-append",
+    "zk-apply",
+    "zk-answered",
+    "zk-watch",
+    "authorised",
+    "derived-state",
+}
 #: The traffic of clients' records.
 RECORD_TRAFFIC = frozenset(("log-append", "high-watermark", "produce-answered"))
 #: Observations that are frequent, or that merely follow from others.

@@ -97,6 +97,8 @@ _SENTENCES = {
     "group-member-removed": "{who} removed the member {member} from group {key} ({why})",
     "group-member-expired": "{who} saw the {timer} timeout of the member {member} of group {key} expire",
     "group-heartbeats": "{who} began or ceased its heartbeats as the member {member} of group {key}",
+    "group-request": "{who} received a request ({api}) for group {key}",
+    "group-response": "{who} answered a request for group {key}",
     "member-epoch-sent": "{who} sent the member {member} of group {key} its assignment in epoch {member_epoch}",
     "member-refused": "{who} refused a heartbeat in epoch {member_epoch} from the member {member} of group {key}",
     "offset-commit-accepted": "{who} accepted a commit of group {key}",
@@ -104,6 +106,8 @@ _SENTENCES = {
     "partition-owned": "group {key}: {partition} belongs to {owner}",
     "marker appended": "{who} appended the marker {verdict} of producer {producer_id} (epoch {producer_epoch}) to "
     "{key} at offset {base_offset}",
+    "txn-request": "{who} received a request ({api}) for {key}",
+    "txn-response": "{who} answered a request for {key}",
     "txn-state-written": "{who} wrote a state of {key}",
     "txn-coordinator-loaded": "{who} became the transaction coordinator of {key} in epoch {coordinator_epoch}",
     "txn-coordinator-unloaded": "{who} resigned as the transaction coordinator of {key}",

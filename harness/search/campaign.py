@@ -230,7 +230,7 @@ def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcom
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)
         outcome.digest, outcome.violations, outcome.excused = result.digest, data["violations"], data["excused"]
-        outcome.coverage, outcome.away = result.coverage, result.away
+        outcome.coverage, outcome.away, outcome.unchecked = result.coverage, result.away, data["unchecked"]
         outcome.kernel_events, outcome.virtual_us = result.kernel_events, result.end_us
         if config.stores(outcome) and config.is_remote:
             outcome.result = result

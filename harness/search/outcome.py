@@ -25,6 +25,7 @@ class SeedOutcome:
     spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
     result: the whole run, if the parent must store it because the worker is on another machine.
     details: further lines about its violations. extra: JSON data of the campaign's subject.
+    unchecked: the checks that were left out, as in `results.json`.
     wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
     """
@@ -50,6 +51,7 @@ class SeedOutcome:
     details: list[str] = field(default_factory=list)
     extra: dict[str, Any] = field(default_factory=dict)
     wall_seconds: float = 0.0
+    unchecked: list[dict[str, Any]] = field(default_factory=list)
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
 
     @property

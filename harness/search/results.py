@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol
+from typing import Any, Protocol
 
 from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
@@ -128,6 +128,7 @@ class Campaign:
         self.common_notes: list[str] = []
         self.coverage, self.away = Coverage(), OutageStats()
         self.failing, self.troubles, self.expected_losses = Counter[str](), Counter[str](), Counter[str]()
+        self._unchecked = Counter[tuple[str, str]]()
         self._verdicts, self._unstored, self._kinds = Counter[str](), Counter[str](), Counter[object]()
         self._left_out = 0
         self._hasher = hashlib.sha256()
@@ -150,6 +151,8 @@ class Campaign:
         self._left_out += outcome.verdict == "unknown" and self.config.is_left_out(outcome.trouble)
         rule, trouble = outcome.first_rule, trouble_class(outcome)
         self.expected_losses.update(excuse["reason"] for excuse in outcome.excused)
+        for one in outcome.unchecked:
+            self._unchecked[one["rule"], one["reason"]] += one["count"]
         for counts, name in ((self.failing, rule), (self.troubles, trouble), (self._unstored, outcome.unstored)):
             if name is not None:
                 counts[name] += 1
@@ -162,6 +165,13 @@ class Campaign:
         """Yield the outcome of every seed, in order. Without a journal, yield those that are kept."""
         is_kept = self.journal is None or len(self.outcomes) == self.done
         yield from self.outcomes.values() if is_kept else self.journal or ()
+
+    @property
+    def unchecked(self) -> list[dict[str, Any]]:
+        """The checks that all seeds left out, by rule and reason, as in `results.json`."""
+        return [
+            {"rule": rule, "reason": why, "count": number} for (rule, why), number in sorted(self._unchecked.items())
+        ]
 
     def count(self, verdict: str) -> int:
         """Return the number of seeds with that verdict."""

@@ -13,6 +13,8 @@ from fencepost.histories.vocabulary.declaration import (
 
 #: The stores of consumer offsets.
 KAFKA, ZOOKEEPER = "kafka", "zookeeper"
+#: The member epochs with which a member of the consumer protocol joins, leaves, and leaves to return.
+JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH = 0, -1, -2
 
 
 class CoordinatorEvent(KeyedObservation, section=Section.GROUPS, key="partition"):
@@ -176,6 +178,48 @@ class MemberRefused(GroupEvent, f="member-refused"):
     current_member_epoch: Epoch
 
 
+class Exchange(KeyedObservation):
+    """A request to a coordinator or its response, as the broker's listener saw it. A process numbers its requests."""
+
+    request: int
+
+
+class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="group"):
+    """A broker received a request of a group's member.
+
+    generation is the member epoch in the consumer protocol. assignment is that of a SyncGroup. A field that the request
+    lacks is left out.
+    """
+
+    api: Literal["join", "sync", "heartbeat", "leave", "consumer-heartbeat", "commit", "txn-commit"]
+    member: str
+    instance: str | None
+    generation: int = -1
+    topics: Sequence[str] | None = None
+    regex: str | None = None
+    owned: Sequence[str] | None = None
+    session_timeout_us: int | None = None
+    rebalance_timeout_us: int | None = None
+    assignment: Mapping[str, Sequence[str]] = EMPTY
+    offsets: Mapping[str, int] = EMPTY
+    retention_us: int | None = None
+
+
+class GroupResponse(Exchange, f="group-response", section=Section.GROUPS, key="group"):
+    """A broker answered a group-request.
+
+    The error DISCARDED means that a later request replaced it. subscriptions is what the group's leader gets. partial:
+    some offsets of a commit were refused.
+    """
+
+    member: str | None = None
+    generation: int = -1
+    leader: str = ""
+    subscriptions: Mapping[str, Sequence[str]] = EMPTY
+    assignment: Sequence[str] | None = None
+    partial: bool = False
+
+
 class ConsumerEvent(KeyedObservation, section=Section.GROUPS, key="group"):
     """An observation of a consumer."""
 
@@ -265,6 +309,30 @@ class TxnStateWritten(CoordinatorEvent, f="txn-state-written", section=Section.T
     producer_id: Epoch
     producer_epoch: Epoch
     transaction_version: Epoch
+
+
+class TxnRequest(Exchange, f="txn-request", section=Section.TRANSACTIONS, key="transactional id"):
+    """A broker received a request for a transaction coordinator.
+
+    producer has the sender's id and epoch, or -1 twice. AddOffsetsToTxn is an add with a group. version is that of the
+    transaction protocol.
+    """
+
+    api: Literal["init", "add", "verify", "commit", "abort"]
+    producer: tuple[int, int]
+    timeout_us: int = SOME
+    partitions: Sequence[str] = ()
+    group: str | None = None
+    version: int = SOME
+
+
+class TxnResponse(Exchange, f="txn-response", section=Section.TRANSACTIONS, key="transactional id"):
+    """A broker answered a txn-request.
+
+    producer has the id and epoch that the producer gets.
+    """
+
+    producer: tuple[int, int] = SOME
 
 
 class TxnCoordinatorLoaded(CoordinatorEvent, f="txn-coordinator-loaded", section=Section.TRANSACTIONS):

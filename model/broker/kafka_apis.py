@@ -15,6 +15,7 @@ from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.record_deletion import delete_records
+from fencepost.model.broker.recorded_requests import ReplyWrapper, RequestRecorder
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.broker.transactions.apis import TransactionApis
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
@@ -46,13 +47,13 @@ _ADMIN_RIGHTS: dict[str, tuple[str, str, str | None]] = {
 }
 
 
-class _PartlyRefused(Reply):
+class _PartlyRefused(ReplyWrapper):
     """A reply that adds the topics that the broker refused to the coordinator's OffsetCommit response."""
 
     __slots__ = ("_refused",)
 
     def __init__(self, reply: Reply, refused: dict[str, str]) -> None:
-        super().__init__(reply.connection, reply.correlation)
+        super().__init__(reply)
         self._refused = refused
 
     def send(self, response: group.OffsetCommitResponse) -> None:
@@ -110,6 +111,7 @@ class KafkaApis:
         #: The internal topics whose creation this broker has requested and is waiting for.
         self._creating: list[str] = []
         self._requests: dict[type, Callable[[Any, Reply], None]] = {}
+        self._recorder = RequestRecorder(node)
 
     # --- what differs by mode -----------------------------------------------------------------------------------------
 
@@ -162,6 +164,7 @@ class KafkaApis:
             AdminRequest: self._handle_admin,
             **self._transaction_apis.handlers(),
         }
+        self._requests.update(self._recorder.around(self._requests))
         for make in self._node.simulation.shared(ExtraHandlers).makers:
             self._requests.update(make(self._node, self))
         self._node.handlers.update(self._requests)

@@ -180,6 +180,9 @@ class Operator(Steps):
         self._begun_us, self._requested = cluster.now_us, -1
         self._is_rushed = step == HYBRID and self._node in self._rushed and not self._rolls_back
         self._step = KRAFT if self._is_rushed else step
+        for broker in cluster.nodes.values():
+            if broker.running:
+                broker.observe_caches()
         cluster.recorder.observe(
             cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None
         )

@@ -1,6 +1,6 @@
 """Runs chosen checkers on a history that a test has written."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
@@ -25,3 +25,11 @@ def result_of(header: dict[str, Any], events: Iterable[Event], checker: type[Bas
 def broken_rules(header: dict[str, Any], events: Iterable[Event], *checkers: type[BaseChecker]) -> list[str]:
     """The rule of each violation that the checkers report."""
     return [violation.rule for result in results_of(header, events, *checkers) for violation in result.violations]
+
+
+def with_change(events: Sequence[Event], f: str, having: dict[str, Any], change: dict[str, Any]) -> list[Event]:
+    """Return the events, of which the first with this name and these fields is changed. `error` counts as a field."""
+    event = next(one for one in events if one.f == f and having.items() <= {**one.value, "error": one.error}.items())
+    value = {**event.value, "error": event.error, **change}
+    changed = event._replace(error=value.pop("error"), value=value)
+    return [changed if one is event else one for one in events]

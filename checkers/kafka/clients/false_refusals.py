@@ -7,7 +7,8 @@ An error is reported only if nothing in the history could explain it:
 
 - A topic or a group is not authorised, but no broker has denied anything.
 - A topic is unknown after all servers have recovered, but it was created before the heal and never deleted.
-- A sequence is out of order, but every earlier write to the partition succeeded, and no replica lost a record.
+- A sequence is out of order, but no write to the partition has failed, and no replica has lost a record, since the
+  client's last acknowledged write.
 - A topic already exists, says a quick response after the recovery, but nobody had created it.
 - An election or a reassignment finds its topic invalid or unknown, but the topic was created and never deleted. (A
   deposed controller may not know a topic, so an unknown one must have been created before any fault on a server.)
@@ -20,6 +21,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -54,8 +56,11 @@ class FalseRefusals(BaseChecker):
         self._has_recovered = False
         #: topic -> its acknowledged creation, or None once a client has asked to delete it
         self._created: dict[str, ev.CreateTopic | None] = {}
-        #: The partitions in which a sequence may have a gap.
-        self._with_gaps: set[str] = set()
+        #: partition -> the index of the last event after which a producer's sequence may have a gap there
+        self._gaps: dict[str, int] = {}
+        #: (process, partition) -> the index of the invocation of its last idempotent write, if that has succeeded
+        self._in_sequence: dict[tuple[int, str], int] = {}
+        self._invoked: dict[int, int] = {}
         #: process -> whether its open operation began after the recovery
         self._is_late: dict[int, bool] = {}
         #: The topics that were created before any fault on a server.
@@ -146,7 +151,13 @@ class FalseRefusals(BaseChecker):
 
     @handles()
     def _on_loss(self, event: ev.LogTruncate | ev.DiskLost | ev.ReplicaStopped) -> None:
-        self._with_gaps.add(event.key.partition("/")[0])
+        self._gaps[event.key.partition("/")[0]] = event.index
+
+    @handles()
+    def _on_leader(self, event: ev.LeaderStart | ev.ProducersExpired) -> None:
+        """A replica's loss takes effect when it is elected."""
+        if event.key in self._gaps or isinstance(event, ev.ProducersExpired):
+            self._gaps[event.key] = event.index
 
     @handles()
     def _on_operation(self, event: _OnPartition | _OnTopic | _OnGroup | ev.CreateTopic | ev.DeleteTopic) -> None:
@@ -154,16 +165,18 @@ class FalseRefusals(BaseChecker):
         if event.f == "delete-topic":
             self._created[key] = None
         elif event.type == INVOKE:
-            self._is_late[process] = self._has_recovered
+            self._is_late[process], self._invoked[process] = self._has_recovered, event.index
         elif event.type == OK:
             if isinstance(event, ev.CreateTopic) and self._heal is None:
                 self._created.setdefault(key, event)
+            elif isinstance(event, ev.Produce) and event.idempotent and event.acks == ev.ACKS_ALL:
+                self._in_sequence[process, key] = self._invoked.get(process, -1)
         else:
             why = self._why_false(event, key, self._is_late.get(process, False))
             if why is not None:
                 self.report(FALSE_REFUSAL, f"A client's {event.f} {key} was refused with {event.error}, {why}", event)
             if event.f == "produce":
-                self._with_gaps.add(key)
+                self._gaps[key] = event.index
 
     def _why_false(self, event: Event, key: str, is_late: bool) -> str | None:
         if event.error in ("TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"):
@@ -174,6 +187,9 @@ class FalseRefusals(BaseChecker):
             return None
         if event.error == "UNKNOWN_TOPIC_OR_PARTITION" and is_late:
             return f"although all servers had recovered, and the topic has existed since event {created.index}"
-        if event.error == "OUT_OF_ORDER_SEQUENCE_NUMBER" and key not in self._with_gaps:
-            return "although no earlier write to that partition had failed or was lost"
+        if event.error != "OUT_OF_ORDER_SEQUENCE_NUMBER":
+            return None
+        if self._gaps.get(key, -1) <= self._in_sequence.get((event.process or 0, key), -1):
+            return "although no write to that partition had failed or was lost since the client's last one"
+        self.skip(FALSE_REFUSAL, LOST_WITH_LOG)
         return None

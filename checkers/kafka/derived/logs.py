@@ -18,6 +18,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.groups.rules import REPLAY
+from fencepost.checkers.policy.causes import NOT_OBSERVED, RESUMED_EPOCH
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
@@ -98,10 +99,14 @@ class DerivedFromLogs(RowChecker):
             self.compare(LOG_STATE, event, _epoch_rows(event.checkpoint), rows, "the cache that its file must hold")
         expected = _replay_epochs(log.entries, () if self._truncation == event.index - 1 else event.epochs_)
         # After a leader has resumed an old epoch, epochs can go back in a log, and Kafka's cache drops entries.
-        if rows != expected and not self._has_resumed_epoch(event):
+        if rows != expected and self._has_resumed_epoch(event):
+            self.skip(LOG_STATE, RESUMED_EPOCH)
+        else:
             self.compare(LOG_STATE, event, rows, expected, "the epochs of its records")
         # A replica may or may not remember the batches that compaction has removed.
-        if event.producers is not None and not log.absent:
+        if event.producers and log.absent:
+            self.skip(LOG_STATE, NOT_OBSERVED)
+        elif event.producers is not None and not log.absent:
             expected = self._replay_producers(event, log)
             self.compare(LOG_STATE, event, event.producers, expected, "a replay of its log")
 

@@ -5,7 +5,8 @@ image keeps the settings of a deleted topic, and a new topic of that name inheri
 
 A KRaft image is compared at its offset. In ZooKeeper mode, caches have no offset and follow the znodes with a delay. So
 a new controller's context is compared in the rows that have not changed since its election, and all caches are compared
-at the end of the run in the rows that have not changed for `GRACE_US`.
+at the end of the run in the rows that have not changed for `GRACE_US`. The settings and ACLs of a healthy broker are
+also compared at each step of a migration.
 
 Kafka writes a setting or an ACL to its znode, and then creates a notification (AdminZkClient.changeEntityConfig). If
 the writer dies between the two, running brokers never learn of the change. So a cache is not compared in the settings
@@ -21,7 +22,9 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
-from fencepost.checkers.policy.causes import NODE_MISSING, QUORUM_WIPED, WIPED_DISK
+from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, POSTPONED, QUORUM_WIPED, WIPED_DISK
+from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, Event
@@ -36,9 +39,10 @@ _CONTEXT, _CACHE = "controller context", "metadata cache"
 #: A broker's cache has the live brokers without their epochs.
 _UNKNOWN_EPOCH = -1
 #: The prefixes of the rows that mirror znodes. A broker reads the settings of only the topics that it hosts.
+_NOTIFIED = ("config/broker/", "acl/")
 _MIRRORED = {
     _CONTEXT: ("broker/", "topic/", "replicas/", "leadership/"),
-    _CACHE: ("broker/", "topic/", "topic name/", "partition count/", "replicas/", "config/broker/", "acl/"),
+    _CACHE: ("broker/", "topic/", "topic name/", "partition count/", "replicas/", *_NOTIFIED),
 }
 
 
@@ -121,7 +125,7 @@ class ZkCaches(RowChecker):
             self._unnotified.add(event.key)
 
     @handles()
-    def _check_reports(self, event: ev.ControllerReady | ev.QuietEnd) -> None:
+    def _check_reports(self, event: ev.ControllerReady | ev.QuietEnd | ev.MigrationStep) -> None:
         reports, self._reports = self._reports, []
         is_end = isinstance(event, ev.QuietEnd)
         for report in reports:
@@ -129,31 +133,49 @@ class ZkCaches(RowChecker):
                 self.skip(METADATA, WIPED_DISK)
             elif report.node in self.state.faults.failed:
                 self.skip(METADATA, NODE_MISSING)
-            else:
-                self._check(report, event.time_us - GRACE_US if is_end else self._claims[event.node].time_us)
+            elif not isinstance(event, ev.MigrationStep):
+                since_us = event.time_us - GRACE_US if is_end else self._claims[event.node].time_us
+                self._check(report, _MIRRORED[report.what], self._changed_since(since_us))
+            elif report.what == _CACHE:
+                self._check_notified(report)
 
-    def _check(self, report: ev.DerivedState, since_us: int) -> None:
-        """Compare the rows that have not changed since `since_us`."""
+    def _check_notified(self, report: ev.DerivedState) -> None:
+        """Compare what a broker reads from ZooKeeper itself. The quorum's controller may die before it notifies."""
+        controllers, faults = self.header["controllers"], self.state.faults
+        claims = [claim for claim in self.state.timeline.all(ev.ControllerClaimed) if claim.node in controllers]
+        nodes = (report.node, *self.header["zookeepers"], *(claim.node for claim in claims[-1:]))
+        if faults.ready_since(Needs(nodes, settle_us=self.header["recovery_us"]["connections"])) > report.time_us:
+            self.skip(METADATA, POSTPONED)
+            return
+        changed = self._changed_since(report.time_us - GRACE_US)
+        if claims:
+            since, until = claims[0].index, claims[-1].index
+            changed.update(one.name for one in self._replay.changes if since < one.event.index < until)
+        for name in self.state.metadata.partitions:  # A broker reads a topic's settings when it gets a role for it.
+            role = self.state.timeline.replicas(key_of(name)).now.get(report.node)
+            if not (role and role.role and role.start and role.start.time_us < report.time_us - GRACE_US):
+                changed.add(f"replicas/{name}")
+        self._check(report, _NOTIFIED, changed)
+
+    def _changed_since(self, since_us: int) -> set[str]:
         changed = self._rows_being_deleted()
         for change in reversed(self._replay.changes):
             if change.event.time_us < since_us:
                 break
             changed.add(change.name)
-        prefixes = _MIRRORED[report.what]
+        return changed
+
+    def _check(self, report: ev.DerivedState, prefixes: tuple[str, ...], changed: Collection[str]) -> None:
+        """Compare the rows with these prefixes that have not changed."""
         if report.what == _CACHE:
-            prefixes += tuple(
-                f"config/topic/{topic}/"
-                for topic in self._hosted_topics(report.node, changed)
-                if topic not in self._unnotified
-            )
-            changed.update(
-                name
-                for name in (*report.rows, *self._replay.rows)
-                if name.startswith("acl/") and ":".join(name.split("/")[-2:]) in self._unnotified
-            )
+            prefixes += tuple(f"config/topic/{topic}/" for topic in self._hosted_topics(report.node, changed))
         rows, expected = (_only(each, prefixes, changed) for each in (report.rows, self._replay.rows))
         if report.what == _CACHE:
             expected |= {name: _UNKNOWN_EPOCH for name in expected if name.startswith("broker/")}
+            for name in sorted({*rows, *expected}) if rows != expected else ():
+                if rows.get(name) != expected.get(name) and _resource_of(name) in self._unnotified:
+                    self.skip(METADATA, NOT_OBSERVED)
+                    rows[name] = expected[name] = None
         self.compare(METADATA, report, rows, expected, "the znodes")
 
     def _rows_being_deleted(self) -> set[str]:
@@ -165,12 +187,18 @@ class ZkCaches(RowChecker):
                 names.update(name for name in self._replay.rows if name.endswith((topic_id, f"topic/{topic}")))
         return names
 
-    def _hosted_topics(self, broker: int | None, changed: Collection[str]) -> list[str]:
+    def _hosted_topics(self, broker: int, changed: Collection[str]) -> list[str]:
         return [
             name.partition("/")[0].rpartition("-")[0]
             for name, state in self.state.metadata.partitions.items()
             if broker in state.replicas and f"replicas/{name}" not in changed
         ]
+
+
+def _resource_of(row: str) -> str | None:
+    """Return the topic of a row of its settings, or the `type:name` of an ACL's row."""
+    parts = row.split("/")
+    return ":".join(parts[-2:]) if parts[0] == "acl" else parts[2] if row.startswith("config/topic/") else None
 
 
 def _only(rows: Mapping[str, Any], prefixes: tuple[str, ...], changed: Collection[str]) -> Rows:

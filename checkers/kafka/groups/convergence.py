@@ -24,7 +24,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import CONVERGES
-from fencepost.checkers.policy.causes import BUSY_APPLICATION, Cause
+from fencepost.checkers.policy.causes import BUSY_APPLICATION, NOT_OBSERVED, Cause
 from fencepost.checkers.state.group_losses import loss_of_group
 from fencepost.checkers.state.metadata_view import key_of, topic_of
 from fencepost.checkers.state.roles import Consumer
@@ -103,8 +103,10 @@ class Convergence(ConsumerChecker):
 
     @handles()
     def _on_end(self, end: ev.QuietEnd) -> None:
-        for group in self._groups.values():
-            if not (group.has_converged or group.is_exempt) and end.time_us < group.busy_until_us + self._bound_us:
+        for name, group in self._groups.items():
+            if group.is_exempt and self.is_new(name, None):
+                self.skip(CONVERGES, NOT_OBSERVED)
+            elif not (group.has_converged or group.is_exempt) and end.time_us < group.busy_until_us + self._bound_us:
                 self.skip(CONVERGES, BUSY_APPLICATION)
 
     @handles()

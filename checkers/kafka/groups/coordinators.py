@@ -10,6 +10,7 @@ partition, so the coordinator could give it to m2 as well (KAFKA-16147).
 UNRELEASED_INSTANCE_ID, which is fatal, although the member itself holds the instance id.
 """
 
+from collections.abc import Sequence
 from typing import Any, Literal, NamedTuple
 
 from fencepost.checkers.core.routing import handles
@@ -30,7 +31,6 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 
-_JOIN_EPOCH, _STATIC_LEAVE_EPOCH = 0, -2
 #: The reasons for a snapshot that does not follow from the one before it.
 _NEW_STATE = ("load", "creation", "upgrade")
 #: The error for a request that a newer one has overtaken.
@@ -149,7 +149,7 @@ class ConsumerGroupStates(BaseChecker):
             "the assignment epoch": (before.assignment_epoch, group.assignment_epoch, group.group_epoch),
         }
         for name, member in group.members.items():
-            if member["epoch"] > _JOIN_EPOCH:
+            if member["epoch"] > ev.JOIN_EPOCH:
                 former = before.members.get(name, member)["epoch"]
                 epochs[f"the epoch of member {name}"] = former, member["epoch"], group.assignment_epoch
         for what, (former, epoch, highest) in epochs.items():
@@ -179,7 +179,7 @@ class ConsumerGroupStates(BaseChecker):
                         group,
                         (last.event,),
                     )
-                owners[partition] = _Owner(name, _JOIN_EPOCH if last is None else epoch, epoch, group.index)
+                owners[partition] = _Owner(name, ev.JOIN_EPOCH if last is None else epoch, epoch, group.index)
 
     # --- responses ------------------------------------------------------------------------------------------------
 
@@ -210,30 +210,7 @@ class ConsumerGroupStates(BaseChecker):
         epoch, member = event.member_epoch, group.members.get(name)
         if event.error == _LATE or (event.error == "GROUP_MAX_SIZE_REACHED" and member is None):
             return
-        if epoch == _JOIN_EPOCH:
-            is_entitled = not any(
-                other != name
-                and facts["instance"] == instance
-                and facts["protocol"] == "consumer"
-                and facts["epoch"] != _STATIC_LEAVE_EPOCH
-                for other, facts in group.members.items()
-                if instance
-            )
-        else:
-            is_entitled = (
-                member is not None
-                and instance in (None, member["instance"])
-                and (
-                    epoch < 0
-                    or epoch == member["epoch"]
-                    or (
-                        epoch == member["previous_epoch"] < member["epoch"]
-                        and owned is not None
-                        and {*owned} <= {*member["assigned"]}
-                    )
-                )
-            )
-        if is_entitled:
+        if is_entitled(group, name, instance, epoch, owned):
             known = "a new member" if member is None else f"in epoch {member['epoch']}"
             self.report(
                 SPURIOUS,
@@ -309,6 +286,28 @@ class ConsumerGroupStates(BaseChecker):
                 event,
                 (group.index,),
             )
+
+
+def is_entitled(
+    group: ev.ConsumerGroupChanged, name: str, instance: str | None, epoch: int, owned: Sequence[str] | None
+) -> bool:
+    """Whether a heartbeat has the right member id, instance id and epoch. Its sender may have lost one response."""
+    if epoch == ev.JOIN_EPOCH:
+        return not instance or not any(
+            other != name
+            and facts["instance"] == instance
+            and facts["protocol"] == "consumer"
+            and facts["epoch"] != ev.STATIC_LEAVE_EPOCH
+            for other, facts in group.members.items()
+        )
+    member = group.members.get(name)
+    if member is None or instance not in (None, member["instance"]):
+        return False
+    if epoch < 0 or epoch == member["epoch"]:
+        return True
+    return (
+        epoch == member["previous_epoch"] < member["epoch"] and owned is not None and {*owned} <= {*member["assigned"]}
+    )
 
 
 def _subject(group: ev.ConsumerGroupChanged) -> str:

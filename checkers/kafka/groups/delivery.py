@@ -20,9 +20,11 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, NOT_AHEAD
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state.group_losses import loss_at, loss_of_group
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
@@ -163,7 +165,7 @@ class Delivery(ConsumerChecker):
     def _check_first_records(self, group: str, key: str, partition: _Partition, poll: ev.Poll) -> None:
         assert partition.handed is not None
         (revocation, read), partition.handed, records = partition.handed, None, poll.records[key]
-        if group in self._reset or not self._is_checked(group, key):
+        if not self._is_checked(HAND_OVER, group, key):
             return
         partition.gaps.append((max(read), records[0][0], revocation, poll))
         repeated = [offset for offset, record in records if read.get(offset) == record]
@@ -180,17 +182,22 @@ class Delivery(ConsumerChecker):
                 cause=cause if cause.explanation else loss_of_group(self.header, self.state, group, revocation, key),
             )
 
-    def _is_checked(self, group: str, key: str) -> bool:
-        return (
-            group in self._reporting
-            and group not in self._transactional
-            and topic_of(key) not in self._deleted
-            and not self._partitions[group, key].is_exempt
-        )
+    def _is_checked(self, rule: Rule, group: str, key: str) -> bool:
+        """Whether the rule can be checked for a group that reports its rebalances. If not, that is counted."""
+        if group not in self._reporting:
+            return False
+        is_moved = self._partitions[group, key].is_exempt or (rule is HAND_OVER and group in self._reset)
+        if topic_of(key) in self._deleted:
+            self.skip(rule, DELETED_TOPIC)
+        elif group in self._transactional or is_moved:
+            self.skip(rule, NOT_OBSERVED)
+        else:
+            return True
+        return False
 
     def finish(self) -> Result:
         for (group, key), partition in self._partitions.items():
-            if self._is_checked(group, key):
+            if self._is_checked(NOT_AHEAD, group, key):
                 self._check_skipped(group, key, partition)
         return super().finish() if self._reporting else self.not_applicable()
 

@@ -15,6 +15,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
+from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.group_losses import loss_of_group
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.roles import Consumer
@@ -101,6 +102,7 @@ class Ownership(ConsumerChecker):
         topic = topic_of(partition)
         ids = [event.topic_ids.get(topic) for event in (gain, other.owned[partition])]
         if (None in ids or ids[0] != ids[1]) and self.state.ledger.requests.deletions(topic):
+            self.skip(DOUBLE_OWNER, DELETED_TOPIC)
             return
         in_consumer_group = [self._is_in_consumer_group(one) for one in (consumer, other)]
         if all(in_consumer_group) or (not any(in_consumer_group) and consumer.generation == other.generation):

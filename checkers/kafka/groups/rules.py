@@ -32,8 +32,16 @@ MONOTONE = _of_coordinators(
 REPLAY = _of_coordinators(
     "ReplayEqualsMemory", "A coordinator's consumer groups equal a replay of its log, which never fails."
 )
-SPURIOUS = Rule(
-    "NoSpuriousMemberFencing", "A member that follows the protocol is not refused or removed.", _SOURCE, (KRAFT,)
+SPURIOUS = Rule("NoSpuriousMemberFencing", "A member that follows the protocol is not refused or removed.", _SOURCE)
+FOLLOWS = Rule(
+    "GroupFollowsRequests",
+    "A group's members, subscriptions, assignments and timeouts are those that its members' requests ask for.",
+    "KIP-345, KIP-848",
+)
+TRUE_RESPONSE = Rule(
+    "GroupResponseIsTrue",
+    "A coordinator accepts only requests of current members, and answers with the group's generation and assignment.",
+    "KIP-345, KIP-848",
 )
 LEAVES = Rule("LeaveTakesEffect", "A closing consumer leaves, and an acknowledged leave removes it.", "manual")
 CONVERGES = Rule(

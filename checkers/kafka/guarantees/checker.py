@@ -16,7 +16,7 @@ from fencepost.checkers.kafka.guarantees.order import find_reordered
 from fencepost.checkers.kafka.guarantees.real import RealReader
 from fencepost.checkers.kafka.guarantees.simulation import SimulationReader
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader
-from fencepost.checkers.policy.causes import LOST_WITH_LOG
+from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
@@ -149,6 +149,7 @@ class ClientGuarantees(Guarantees):
                 unchecked.setdefault((why, partition.is_deleted), []).append(f"{number:,} of {partition.key}")
         for (why, is_deleted), numbers in unchecked.items():
             if is_deleted:
+                self.skip(rules.ACKED, DELETED_TOPIC)
                 self.notes.append(f"before their topic was deleted, {why}: {', '.join(numbers)}")
             else:
                 self.gap(f"{why}: {', '.join(numbers)}")

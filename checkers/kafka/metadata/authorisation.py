@@ -17,6 +17,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.acl_patterns import covers
@@ -101,6 +102,8 @@ class AclEnforced(BaseChecker):
     def _check_decision(self, event: ev.Authorised) -> None:
         changes = bisect_left(self._offsets, event.metadata_offset)
         if changes == 0:
+            if event.metadata_offset == 0 and self.is_new(event.node, event.key):
+                self.skip(ACL_ENFORCED, NOT_OBSERVED)
             return
         principal, operation, allowed = event.principal, event.operation, event.allowed
         case = changes, event.key, principal, operation, allowed

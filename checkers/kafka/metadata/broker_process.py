@@ -11,7 +11,7 @@ controller notices. In a migration, a broker that the quorum refuses exits like 
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import KRAFT, MIGRATION, ZK, Rule
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
@@ -19,12 +19,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-CONTROLLED = Rule(
-    "ShutdownIsControlled",
-    "Outside a migration, brokers obey `controlled.shutdown.enable`.",
-    "manual",
-    modes=(KRAFT, ZK),
-)
+CONTROLLED = Rule("ShutdownIsControlled", "Brokers obey `controlled.shutdown.enable`.", "manual")
 
 
 class BrokerProcess(BaseChecker):
@@ -37,7 +32,7 @@ class BrokerProcess(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         setting = (header.get("properties") or {}).get("controlled.shutdown.enable")
-        self._must_ask = str(setting).lower() == "true" and header.get("mode") != MIGRATION
+        self._must_ask = str(setting).lower() == "true"
         #: node -> its accepted request with the highest controller epoch
         self._obeyed: dict[int | None, tuple[int, Event]] = {}
 
@@ -66,7 +61,11 @@ class BrokerProcess(BaseChecker):
     @handles()
     def _on_state(self, event: ev.BrokerState) -> None:
         before = self.state.timeline.last_of_process(event.index, ev.BrokerState, node=event.node) or event
-        if self._must_ask and (before.state, event.state) == ("RUNNING", "SHUTTING_DOWN"):
+        if (
+            self._must_ask
+            and (before.state, event.state) == ("RUNNING", "SHUTTING_DOWN")
+            and not self._is_hybrid(event)
+        ):
             self.report(
                 CONTROLLED,
                 f"At {seconds(event.time_us)} broker {event.node} shut down without asking the controller "
@@ -74,3 +73,8 @@ class BrokerProcess(BaseChecker):
                 event,
                 (before.index,),
             )
+
+    def _is_hybrid(self, event: ev.BrokerState) -> bool:
+        """Whether the process is registered in ZooKeeper and follows the quorum, which may refuse it."""
+        last = self.state.timeline.last_of_process
+        return all(last(event.index, kind, node=event.node) for kind in (ev.BrokerRegistered, ev.RaftState))

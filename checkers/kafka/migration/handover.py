@@ -17,6 +17,7 @@ from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
+from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -95,7 +96,9 @@ class Handover(MigrationChecker):
     def _compare(self, taken: dict[Entry, Any], event: Event) -> None:
         claim = () if self._claim is None else (self._claim.index,)
         for entry, value in self._claimed.items():
-            if taken.get(entry) != value and not self._may_be_deleted(entry):
+            if taken.get(entry) != value and self._may_be_deleted(entry):
+                self.skip(WHOLE, DELETED_TOPIC)
+            elif taken.get(entry) != value:
                 self.report(
                     WHOLE,
                     f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "

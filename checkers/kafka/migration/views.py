@@ -43,8 +43,8 @@ def header_for_mode(header: dict[str, Any], mode: str, absent: str) -> dict[str,
 
 
 def _is_by_zookeeper(decision: ev.Authorised) -> bool:
-    """Return whether a broker used ACLs from ZooKeeper. Their offset is a zxid, which has an epoch in its high bits."""
-    return decision.metadata_offset >= _FIRST_ZXID
+    """Return whether a broker used ACLs from ZooKeeper. Their offset is a zxid, or 0 after a deletion."""
+    return not 0 < decision.metadata_offset < _FIRST_ZXID
 
 
 def quorum_view(header: dict[str, Any]) -> EventView:

@@ -8,7 +8,7 @@ A coordinator that deleted an offset must not return it to a fetch with requireS
 tombstone is committed, that also holds for the stable fetches of later coordinators. It holds for its own other fetches
 if it committed the tombstone itself; a deposed coordinator does not learn what its successor commits. Kafka deletes a
 topic's offsets on a best-effort basis. So that is required only of a coordinator that accepted the commit, later
-dropped a replica of the deleted topic, and could write; and not in a migration.
+dropped a replica of the deleted topic, and could write; and not of a ZooKeeper-mode broker that has joined a migration.
 
 *DeletionRequested.* A coordinator writes a tombstone only if a client asked to delete that offset, its group or its
 topic. `CommittedOffsetReadable` finds offsets that vanish without a tombstone.
@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, MIGRATION, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.entries import REQUESTED
 from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
@@ -136,7 +136,7 @@ class OffsetDeletions(BaseChecker):
         created = self.state.metadata.created.get(topic_id, event.index)
         requests = self.state.ledger.requests.deletions(topic)
         asked = [request.invoked for request in requests if request.invoked > created]
-        if not asked or not event.deleted or self.header.get("mode") == MIGRATION:
+        if not asked or not event.deleted or self.state.may_be_migrating(event.node):
             return
         for place, commits in self._commits.items():
             last = commits[-1]

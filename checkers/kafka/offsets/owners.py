@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, ZK, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.state.shared import SharedState
@@ -32,14 +32,14 @@ MONOTONE = Rule(
     "CommittedOffsetMonotonePerOwner",
     "With offsets in ZooKeeper, only the owner of a partition moves its offset backwards.",
     "not promised by Kafka",
-    modes=(ZK,),
+    modes=WITH_ZOOKEEPER,
     assumes=INTACT_RECORDS,
 )
 AGREE = Rule(
     "OffsetStoresAgree",
     "With dual commit, Kafka and ZooKeeper have the same offsets while no commit is in progress.",
     "not promised by Kafka",
-    modes=(ZK,),
+    modes=WITH_ZOOKEEPER,
     assumes=INTACT_RECORDS,
 )
 

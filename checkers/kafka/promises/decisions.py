@@ -115,7 +115,7 @@ class Decisions(BaseChecker):
         state = self.state.metadata.partitions.get(identity(event.key, event.topic_id))
         if state is None or epoch <= getattr(state, field):
             return
-        if self.state.metadata.contradicted is not None:
+        if event.topic_id in self.state.metadata.forgotten:
             self.skip(DECIDED, QUORUM_WIPED)
         else:
             self._report(

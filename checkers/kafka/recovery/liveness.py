@@ -133,7 +133,11 @@ class Liveness(RecoveryChecker):
         if heal is None or (end.time_us < heal.time_us + heal.quiet_us and not self.state.timeline.all(ev.Recovered)):
             return
         # A migration ends in KRaft mode, and a rollback in ZooKeeper mode.
-        if operator and (operator.next is not None or operator.rolls_back != (self.header.get("mode") == ZK)):
+        if operator and operator.rolls_back != (self.header.get("mode") == ZK):
+            return
+        if operator and operator.next is not None:  # without a failed node, that breaks a rule of the migration
+            for rule in self.rules if self.state.faults.failed else ():
+                self.skip(rule, causes.NODE_MISSING)
             return
         self._is_checked = True
         self._survivors = survivors = Survivors(self.header, self.state)

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import KRAFT, ZK
+from fencepost.checkers.core.rule import MIGRATION
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
@@ -30,8 +30,7 @@ LAGGING = timed_rule(
 )
 PREFERRED = timed_rule(
     "PreferredLeaderRestored",
-    "Outside a migration, automatic balancing elects an in-sync preferred replica within one interval.",
-    modes=(KRAFT, ZK),
+    "Automatic balancing elects an in-sync preferred replica within one interval.",
 )
 
 #: The time for messages and disks.
@@ -157,7 +156,8 @@ class PreferredLeaders(DeadlineChecker):
             self._election_needs,
         )
         self._percentage = int((header.get("properties") or {}).get("leader.imbalance.per.broker.percentage", 10))
-        self._claim: ev.ControllerClaimed | None = None
+        #: Whether it is the quorum's -> the claim of the active controller. A migration has one on each side.
+        self._claims: dict[bool, ev.ControllerClaimed] = {}
         #: The partitions whose preferred replica is in the ISR, but does not lead.
         self._displaced: dict[str, PartitionMetadata] = {}
         #: broker -> the number of partitions that prefer it; empty during a reassignment. None if it is outdated.
@@ -166,9 +166,14 @@ class PreferredLeaders(DeadlineChecker):
     @handles()
     def _on_claim(self, event: ev.ControllerClaimed | ev.ControllerRenounced | ev.NodeStopped) -> None:
         if isinstance(event, ev.ControllerClaimed):
-            self._claim = event
-        elif self._claim is not None and self._claim.node == event.node:
-            self._claim = None
+            is_migration = self.header.get("mode") == MIGRATION
+            self._claims[event.node in self.header["controllers"] if is_migration else self._quorum_decides] = event
+        else:
+            self._claims = {side: claim for side, claim in self._claims.items() if claim.node != event.node}
+
+    @property
+    def _quorum_decides(self) -> bool:
+        return not self._zookeepers or self.state.metadata.is_migrated
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
@@ -195,7 +200,7 @@ class PreferredLeaders(DeadlineChecker):
             if (first := state.replicas[0]) in brokers and brokers[first].eligible
             if not self.state.is_deletion_requested(name)
         ]
-        if not found or not self._zookeepers:
+        if not found or self._quorum_decides:
             return found
         if self._shares is None:
             counted = () if any(map(_is_moving, partitions.values())) else partitions.values()
@@ -205,16 +210,17 @@ class PreferredLeaders(DeadlineChecker):
         return [(first, name) for first, name in found if first in too_few]
 
     def _election_needs(self, clock: Clock) -> Iterator[Needs]:
-        claim, faults = self._claim, self.state.faults
+        claim, faults = self._claims.get(self._quorum_decides), self.state.faults
         # In ZooKeeper mode, the metadata does not show a controlled shutdown.
         stop = self.state.timeline.last(NOW, ev.NodeStopped, node=clock.node)
         shutdowns = self.state.timeline.later(stop.index if stop else -1, ev.ControlledShutdown)
         if claim is None or any(shutdown.broker == clock.node for shutdown in shutdowns):
             return
         if not faults.is_offline(clock.key, clock.node) and (clock.node, clock.key) in self._find_electable():
-            servers = self._zookeepers or self.state.voters.known
+            servers = (*self._zookeepers, *(self.state.voters.known if self._quorum_decides else ()))
             nodes = (*servers, claim.node, clock.node, self._displaced[clock.key].leader)
-            yield Needs(nodes, settle_us=self.header["recovery_us"]["connections"], not_before_us=claim.time_us)
+            since = max(claim, self.state.timeline.last(NOW, ev.MigrationStep, ev.MigrationState) or claim)
+            yield Needs(nodes, settle_us=self.header["recovery_us"]["connections"], not_before_us=since.time_us)
 
 
 def _is_moving(state: PartitionMetadata) -> bool:

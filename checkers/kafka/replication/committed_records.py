@@ -16,13 +16,14 @@ from collections.abc import Iterable
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.ledger import Ledger, RecordLoss
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import MigrationStep
 
 COMPLETENESS = Rule(
     "LeaderCompleteness",
@@ -40,7 +41,7 @@ LASTS = Rule(
     "TopicLastsUntilDeleted",
     "A topic is removed only if a client requested the deletion of that topic.",
     "KIP-516",
-    modes=(KRAFT,),
+    modes=WITH_QUORUM,
     assumes=INTACT_RECORDS,
 )
 
@@ -56,9 +57,6 @@ class CommittedRecords(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._last: Event | None = None
-        #: The ids of the topics reported as removed without a request. None if ZooKeeper is used: there, a new
-        #: controller finishes a deletion by topic name.
-        self._removed_without_request: dict[str, None] | None = {} if header.get("mode") in LASTS.modes else None
 
     def feed(self, event: Event) -> None:
         self._last = event
@@ -96,12 +94,15 @@ class CommittedRecords(BaseChecker):
             )
 
     def _check_removal(self, partition: PartitionLedger, event: Event) -> None:
-        removal, reported = self.state.metadata.removed.get(partition.topic_id), self._removed_without_request
-        if removal is None or reported is None or partition.topic_id in reported:
+        """A ZooKeeper-mode controller finishes a deletion by topic name, so a migration counts once it is final."""
+        removal = self.state.metadata.removed.get(partition.topic_id)
+        if removal is None or not self.is_new(partition.topic_id):
             return
         created = self.state.metadata.created.get(partition.topic_id, 0)
+        steps = self.state.timeline.earlier(created, MigrationStep)
+        if self.header.get("mode") != KRAFT and not any(step.step == "finalise-controller" for step in steps):
+            return
         if self.state.ledger.requests.deletion(partition.topic, partition.topic_id, created, removal) is None:
-            reported[partition.topic_id] = None
             self.report(
                 LASTS,
                 f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)}, "

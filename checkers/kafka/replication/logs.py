@@ -32,7 +32,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, Cause
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
 from fencepost.checkers.state.shared import SharedState
@@ -261,6 +261,7 @@ class Replication(BaseChecker):
         if end <= 0 or theirs.holds(ours.entries[end - 1]) or not theirs.hosted:
             return
         if self.state.ledger.is_exempt(partition, theirs):
+            self.skip(rule, DELETED_TOPIC)
             return
         if theirs.deleted and self._is_replaced(partition, leader):
             return
@@ -346,12 +347,12 @@ class Replication(BaseChecker):
 
     def _lacks(self, partition: PartitionLedger, node: int) -> bool:
         log = partition.replica(node)
-        return (
-            log.hosted
-            and bool(partition.missing(log))
-            and not log.is_exempt_in_committed_isr()
-            and not self.state.ledger.is_exempt(partition, log)
-        )
+        if not log.hosted or not partition.missing(log) or log.is_exempt_in_committed_isr():
+            return False
+        is_being_deleted = self.state.ledger.is_exempt(partition, log)
+        if is_being_deleted:
+            self.skip(CANDIDATES, DELETED_TOPIC)
+        return not is_being_deleted
 
     def _keeps_lost(self, partition: PartitionLedger, log: ReplicaLog, offset: int, event: Event) -> bool:
         """Whether a log has a lost record at this offset, and nothing yet from the leader that started without it."""

@@ -4,7 +4,7 @@ On real servers, the header's `gaps` has a sentence for each problem, and any ma
 interrupted; a client did not stop; the command that kills a broker failed. If `recovery_checked` is false, such a
 problem may be the reason why requests failed, so the recovery rules report no violation.
 
-After a catastrophic fault, the rules that assume what it destroyed are not checked.
+After a catastrophic fault, the rules that assume what it destroyed are not checked until all servers have recovered.
 Example: two of three controllers restart with empty disks and elect one of themselves. The third exits, because the
 leader's log lacks metadata that it knows to be committed. The topics that are gone are an expected loss.
 """
@@ -64,7 +64,10 @@ class BeyondPromises(BaseChecker):
         return bool(header.get("beyond"))
 
     def finish(self) -> Result:
-        for assumption, (time_us, fault) in self.state.policy.catastrophes.destroyed.items():
+        for assumption, (start, fault) in self.state.policy.catastrophes.destroyed.items():
             consequence, rules = _CONSEQUENCES[assumption]
-            self.notes.append(f"not checked from {seconds(time_us)} on ({fault}), because {consequence}: {rules}")
+            end = self.state.policy.catastrophes.end_of(assumption)
+            until = "on" if end is None else f"to {seconds(end.time_us)}"
+            when = f"from {seconds(start.time_us)} {until}"
+            self.notes.append(f"not checked {when} ({fault}), because {consequence}: {rules}")
         return super().finish()

@@ -10,14 +10,18 @@ from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_logs import DEAD, State
 from fencepost.checkers.state.transaction_losses import Subject, loss_behind, over_by
 from fencepost.checkers.state.transactions import Transaction
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
-from fencepost.histories.vocabulary import ACKS_ALL
 
 #: What the rules with a deadline rest on.
 INTACT_RECORDS_AND_CLOCKS = (*INTACT_CLOCKS, Assumption.RECORDS)
+
+#: The events with which a partition's leader, its ISR or its coordinator changes.
+CHANGES = (ev.LeaderStart, ev.IsrChanged, ev.TxnCoordinatorLoaded)
 
 ATOMICITY = Rule(
     "TxnAtomicity",
@@ -76,6 +80,18 @@ class TransactionChecker(BaseChecker):
         return cause_for(self.header, self.state, subject)
 
 
+def is_in_memory(header: dict[str, Any], shared: SharedState, state: State) -> bool:
+    """Whether the state's append cannot have failed. A failed one stays in the log, but not in memory."""
+    shown, limit_us = state.replicated, state.event.timeout_us
+    if state.name == DEAD:
+        limit_us = (header.get("timing") or {}).get("request_timeout_us", 0)
+    if shown is None or shown.time_us - state.event.time_us >= limit_us:
+        return False
+    changes = shared.timeline.all(*CHANGES, key=state.partition.key)
+    last_us: int = next((one.time_us for one in reversed(changes) if one.time_us <= shown.time_us), -1)
+    return bool(last_us < state.event.time_us)
+
+
 def subject_of(state: SharedState, *transactions: Transaction) -> Subject:
     """Return what a finding about these transactions rests on."""
     places = [partition for each in transactions for partition in each.partitions]
@@ -100,7 +116,7 @@ def _real_loss(header: dict[str, Any], state: SharedState, subject: Subject) -> 
     for key, asked in state.transactions.unclean.items():
         if asked.index < subject.shown_by and (key in involved or key.rpartition("-")[0] in involved):
             return Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
-    setting = setting_that_permits_loss(header, ACKS_ALL)
+    setting = setting_that_permits_loss(header, ev.ACKS_ALL)
     return None if setting is None else Cause(explanation=f"With {setting}, a log may have lost records")
 
 

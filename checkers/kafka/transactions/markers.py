@@ -21,7 +21,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
-from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.policy.causes import DELETED_TOPIC, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import (
     COMMIT,
@@ -112,7 +112,8 @@ class Markers(TransactionChecker):
             for state in states
             if PREPARED.get(state.name) == marker.verdict
             and key in state.partitions
-            and (state.producer_id, state.producer_epoch) == (marker.producer_id, marker.producer_epoch)
+            and state.producer == marker.producer
+            and state.event.coordinator_epoch <= marker.coordinator_epoch
         ]
         replicated = [state for state in decisions if state.replicated is not None]
         records = marker.open_records()
@@ -144,7 +145,7 @@ class Markers(TransactionChecker):
             f"{decisions[-1].name} at offset {decisions[-1].entry.offset} of {decisions[-1].partition.key} was not "
             "replicated, so another coordinator may decide otherwise"
             if decisions
-            else "no coordinator had written this decision"
+            else f"no coordinator up to epoch {marker.coordinator_epoch} had written this decision"
         )
         self.report(
             DECISION,
@@ -181,7 +182,9 @@ class Markers(TransactionChecker):
         }
         deletions = self.state.ledger.requests.deletions
         for partition in decision.partitions:
-            if partition not in marked and not deletions(partition.rpartition("-")[0]):
+            if partition not in marked and deletions(partition.rpartition("-")[0]):
+                self.skip(DECISION, DELETED_TOPIC)
+            elif partition not in marked:
                 self.report(
                     DECISION,
                     f"{words}, but {partition} had not replicated its marker",

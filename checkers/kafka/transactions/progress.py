@@ -75,25 +75,34 @@ class AfterFaults(TransactionChecker):
         faults = self.state.faults
         return faults.heal.time_us if self.is_real and faults.heal else faults.late_us
 
-    def lacks_topic(self, event: ev.TransactionalOperation) -> bool:
-        """Whether a simulated transaction sent to a partition that does not exist, or may have been deleted."""
+    def lacks_topic(self, rule: Rule, event: ev.TransactionalOperation) -> bool:
+        """Whether a simulated transaction sent to a partition that does not exist or may be deleted, and count it."""
         ledger = self.state.ledger
         sends = event.sends if isinstance(event, ev.Txn) else ()
         known = {*ledger.named, *map(key_of, self.state.metadata.partitions)}
-        return any(key not in known or ledger.requests.deletions(topic_of(key)) for key, _, _ in sends)
+        is_deleted = any(ledger.requests.deletions(topic_of(key)) for key, _, _ in sends)
+        if is_deleted:
+            self.skip(rule, causes.DELETED_TOPIC)
+        return is_deleted or any(key not in known for key, _, _ in sends)
 
     def why_stuck(self, ids: list[str], places: list[str], since: Event, until: Event | None = None) -> Cause:
         """Return the loss or the failed nodes that keep these ids from using their coordinators or these partitions."""
         cause, survivors = self.cause_in(places, ids, since, until), Survivors(self.header, self.state)
-        if cause.reason is None and self.is_real and survivors.failed:  # its history does not show the replicas
-            return Cause(causes.NODE_MISSING, f"The nodes {sorted(survivors.failed)} have failed permanently")
-        missing = first_expected([survivors.unavailable(*places), *map(survivors.stuck_transaction, ids)])
+        if self.is_real:
+            needed = (*places, *map(survivors.seen_home, ids))
+            missing = first_expected([survivors.no_majority(), *map(survivors.seen_unavailable, needed)])
+        else:
+            missing = first_expected([survivors.unavailable(*places), *map(survivors.stuck_transaction, ids)])
         return missing if cause.reason is None and missing.reason else cause
 
     def report_stuck(self, rule: Rule, message: str, event: Event, others: list[int], key: str, cause: Cause) -> None:
-        """Report a lack of progress, unless a problem of the real run may be the reason."""
+        """Report a lack of progress, unless a problem of the real run or a replica that it did not show may be why."""
+        failed = sorted(self.state.faults.failed.intersection(self.header.get("brokers") or ()))
+        is_unseen = self.is_real and Survivors(self.header, self.state).seen_home(key) == TRANSACTIONS_TOPIC
         if self.is_real and not is_recovery_checked(self.header):
             self.gap(message)
+        elif is_unseen and failed and cause.reason is None:
+            self.gap(f"{message}. The history does not show whether its coordinator needs the failed brokers {failed}")
         else:
             self.report(rule, message, event, others, key=key, cause=cause)
 
@@ -125,8 +134,8 @@ class TransactionProgress(AfterFaults):
         key = event.key
         if event.type != OK:
             # In a simulation, NoSpuriousFatalError decides whether a rival or a timeout explains an error.
-            is_explained = not self.is_real and (event.error in STATE_ERRORS or self.lacks_topic(event))
-            if event.error not in OWN_ERRORS and not is_refusal(event.error) and not is_explained:
+            is_own = event.error in OWN_ERRORS or is_refusal(event.error)
+            if not is_own and (self.is_real or not (event.error in STATE_ERRORS or self.lacks_topic(ENDS, event))):
                 self._failures.setdefault(key, []).append((invocation, event))
         elif isinstance(event, ev.Txn) and event.sends:
             self._committed.add(key)
@@ -177,6 +186,7 @@ class TransactionProgress(AfterFaults):
             calls = [call for call in history.initialised if call.completion.key == transaction.id]
             timeout_us = max((call.completion.timeout_us for call in calls), default=0)
             due_us = max(transaction.completion.time_us, self.late_us or 0) + timeout_us + 2 * cleanup_us
+            due_us += self.state.faults.clock_error_us
             is_ended = transaction.completion.type == OK or any(
                 transaction.completion.index < call.invocation.index and call.completion.index < read.invocation.index
                 for call in calls

@@ -21,6 +21,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
+from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
@@ -134,7 +135,9 @@ class TransactionReads(TransactionChecker):
                 first, last = final.start, final.stable - 1
             between = known[bisect_left(known, first) : bisect_right(known, last)]
             skipped = next((offset for offset in between if offset not in returned), None)
-            if skipped is not None and not self._was_recreated(read.partition):
+            if skipped is not None and self._was_recreated(read.partition):
+                self.skip(SKIPPED, DELETED_TOPIC)
+            elif skipped is not None:
                 self._report_skip(read, first, last, skipped, *committed[read.partition][skipped])
 
     def _was_recreated(self, key: str) -> bool:

@@ -18,8 +18,9 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
-from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, INTACT_RECORDS_AND_CLOCKS
+from fencepost.checkers.kafka.transactions.base import CHANGES, ENDS, HANGING, INTACT_RECORDS_AND_CLOCKS, is_in_memory
 from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
+from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
@@ -54,15 +55,9 @@ class TransactionTimeouts(AfterFaults):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._timing: dict[str, int] = header.get("timing") or {}
-        #: partition -> the times at which its leader, its ISR or its coordinator changed
-        self._changes_us: dict[str, list[int]] = {}
         #: The producers whose error was reported, and the length of each producer's longest transaction.
         self._disturbed: set[str] = set()
         self._longest_us: dict[str, int] = {}
-
-    @handles()
-    def _on_change(self, event: ev.LeaderStart | ev.IsrChanged | ev.TxnCoordinatorLoaded) -> None:
-        self._changes_us.setdefault(event.key, []).append(event.time_us)
 
     # --- too early ------------------------------------------------------------------------------------------------
 
@@ -100,7 +95,7 @@ class TransactionTimeouts(AfterFaults):
         is_state_error = event.error in STATE_ERRORS or transaction.completion.fatal
         if not is_state_error and (event.error in (*OWN_ERRORS, "DISCONNECTED") or self.state.timeline.faults):
             return
-        if self._has_reason(transaction) or self.lacks_topic(event):
+        if self._has_reason(transaction) or self.lacks_topic(SPURIOUS, event):
             return
         if event.error == "TRANSACTION_ABORTABLE" and not event.fatal and self._may_be_misverified(transaction):
             return
@@ -168,7 +163,7 @@ class TransactionTimeouts(AfterFaults):
             return
         timeout_us, interval_us = state.event.timeout_us, self._timing.get(CLEANUP_INTERVAL, 0)
         expiry_us = first.event.time_us + timeout_us + self.state.faults.clock_error_us
-        since_us = max(expiry_us, state.replicated.time_us, *self._changes_us.get(state.partition.key, ()))
+        since_us = max(expiry_us, state.replicated.time_us, *self._changes_us(state.partition.key))
         due_us = self.state.faults.ready_since(Needs((event.node,), not_before_us=since_us)) + interval_us + _MARGIN_US
         if event.time_us > due_us and event.time_us > self._had_id_since_us(event) + interval_us + _MARGIN_US:
             message = (
@@ -192,11 +187,10 @@ class TransactionTimeouts(AfterFaults):
         return next((promise.time_us for promise in of_ids if promise.what == "producer id block"), 0)
 
     def _is_in_memory(self, state: State) -> bool:
-        """Whether the state's append cannot have failed. A failed one stays in the log, but not in memory."""
-        shown, began_us = state.replicated, state.event.time_us
-        if shown is None or shown.time_us - began_us >= state.event.timeout_us:
-            return False
-        return not any(began_us <= at_us <= shown.time_us for at_us in self._changes_us.get(state.partition.key, ()))
+        return is_in_memory(self.header, self.state, state)
+
+    def _changes_us(self, partition: str) -> list[int]:
+        return [change.time_us for change in self.state.timeline.all(*CHANGES, key=partition)]
 
     def finish(self) -> Result:
         logs, heal, end = self.state.transaction_logs, self.state.faults.heal, self.state.faults.end
@@ -219,7 +213,7 @@ class TransactionTimeouts(AfterFaults):
             return
         recovery_us = self.header.get("recovery_us") or {}
         involved = [state.partition.key, *(state.partitions if state.name in PREPARED else ())]
-        changes_us = [at_us for each in involved for at_us in self._changes_us.get(each, ()) if at_us < until.time_us]
+        changes_us = [at_us for each in involved for at_us in self._changes_us(each) if at_us < until.time_us]
         slack_us = recovery_us.get("connections", 0) + recovery_us.get("replicas", 0)
         since_us = max(state.event.time_us, heal.time_us + recovery_us.get("brokers", 0), *changes_us, 0)
         if state.name == ONGOING:
@@ -243,7 +237,10 @@ class TransactionTimeouts(AfterFaults):
         key = logs.ids.get(record.producer_id, "")
         state = logs.last_committed_state(key)
         is_open = state is not None and state.producer_id == record.producer_id and state.name in _OPEN
-        if (state and is_open and partition.key in state.partitions) or partition.topic_id in removed:
+        if state and is_open and partition.key in state.partitions:
+            return
+        if partition.topic_id in removed:
+            self.skip(HANGING, DELETED_TOPIC)
             return
         first = next(iter(record.open_records()), record)
         known = "has no state for it" if state is None else f"has the state {state.name} for {key}, without it"

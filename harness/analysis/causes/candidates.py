@@ -19,6 +19,7 @@ from fencepost.harness.analysis.facts.application import handling
 from fencepost.harness.analysis.facts.remarks import remarks_on
 from fencepost.harness.analysis.past import (
     CONTRARY,
+    EXCHANGES,
     RECORD_TRAFFIC,
     ROUTINE,
     UNUSUAL,
@@ -50,7 +51,7 @@ _WEIGHTS = {
     **dict.fromkeys(("disk-lost", "log-truncate"), 3.0),
 }
 #: Routine events that only repeat what others say.
-_UNREMARKABLE = frozenset(("raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"))
+_UNREMARKABLE = EXCHANGES | {"raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"}
 #: Clients get these errors all the time, and retry.
 _PASSING_ERRORS = (
     "NOT_COORDINATOR",

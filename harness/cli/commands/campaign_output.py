@@ -296,6 +296,7 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
         "excused": StreamedArray(
             lambda: ({"seed": outcome.seed, **excuse} for outcome in outcomes() for excuse in outcome.excused)
         ),
+        "unchecked": campaign.unchecked,
         "failures": [
             {"rule": rule, "seeds": _failing_seeds(campaign, rule, kept), "replay": replay_of(campaign, kept[0])}
             for rule, kept in campaign.failures_by_rule().items()

@@ -35,12 +35,12 @@ def after_a_wipe(flag: str | None, **header) -> Policy:
         (None, True, Finding(Cause(setting="acks=1")), None, "The setting acks=1 permits"),
         ("asked", True, Finding(Cause(LAST_REPLICA), events=(LOSS,)), None, "wiped-disk at"),
         ("asked", True, Finding(Cause(LAST_REPLICA), events=(7,)), LAST_REPLICA, ""),
-        ("beyond", True, Finding(NO_CAUSE, INTACT_RECORDS, WIPE_US), CATASTROPHE, ""),
-        ("beyond", False, Finding(Cause(LAST_REPLICA), INTACT_RECORDS, WIPE_US), CATASTROPHE, "--no-excuses"),
-        ("beyond", True, Finding(Cause(LAST_REPLICA), INTACT_RECORDS, WIPE_US), LAST_REPLICA, ""),
-        ("beyond", True, Finding(NO_CAUSE, INTACT_RECORDS, WIPE_US - 1), None, ""),
-        ("beyond", True, Finding(NO_CAUSE, INTACT_CLOCKS, WIPE_US), None, ""),
-        ("beyond", True, Finding(NO_CAUSE, (), WIPE_US), None, ""),
+        ("beyond", True, Finding(NO_CAUSE, INTACT_RECORDS, (LOSS,)), CATASTROPHE, ""),
+        ("beyond", False, Finding(Cause(LAST_REPLICA), INTACT_RECORDS, (LOSS,)), CATASTROPHE, "--no-excuses"),
+        ("beyond", True, Finding(Cause(LAST_REPLICA), INTACT_RECORDS, (LOSS,)), LAST_REPLICA, ""),
+        ("beyond", True, Finding(NO_CAUSE, INTACT_RECORDS, (LOSS - 1,)), None, ""),
+        ("beyond", True, Finding(NO_CAUSE, INTACT_CLOCKS, (LOSS,)), None, ""),
+        ("beyond", True, Finding(NO_CAUSE, (), (LOSS,)), None, ""),
     ],
 )
 def test_a_finding_is_a_violation_or_an_expected_loss(flag, excuses, finding, reason, words):

@@ -221,6 +221,47 @@ def catastrophe(bug):
     return checked(history.header, history.events, *LOGS, "min-isr")
 
 
+@scenario(causes.QUORUM_WIPED, "LeaderCompleteness")
+def forgotten_topic(bug):
+    """Beside: a topic that the quorum has not forgotten loses a record. After: a record of a new epoch is lost."""
+    history = Cluster()
+    for voter in (101, 102):
+        history.observe("disk-lost", voter, "__cluster_metadata-0", {"from_offset": 3, "wiped": True})
+    if bug == BESIDE:
+        history.lose("audit", "a0", is_requested=False)
+    history.commit(history.change((1, 2, 3)))
+    history.offset -= 1
+    history.commit(history.change((1, 2)))
+    history.commit(history.change((3,), 3))
+    history.dies(3, lost_from=1)
+    history.leads(3, 1, (3, 2))
+    if bug == AFTER:
+        history.writes(3, 1, "n1", role="leader")
+        history.reaches(3, 1, 2, (3, 2))
+        history.commit(history.change((1,), 1))
+        history.leads(1, 2, (1,))
+    return history.with_bug(None, 3, 1)
+
+
+@scenario(causes.CATASTROPHE, "HighWatermarkNeedsMinIsr", "LeaderCompleteness")
+def catastrophe_and_recovery(bug):
+    """After: the same partition loses a record that was written after all servers had recovered."""
+    history = Cluster(beyond=["power-loss"])
+    history.add(FAULT, "power-loss", value={"nodes": [2], "beyond": True})
+    history.dies(2, lost_from=1)
+    history.commit(history.change((2,), 2))
+    history.leads(2, 1, (2,))
+    if bug == BESIDE:
+        history.reaches(2, 1, 1, (2,))
+    history.add(FAULT, "recovered")
+    if bug == AFTER:
+        history.writes(2, 1, "n1", role="leader")
+        history.reaches(2, 1, 2, (2, 3))
+        history.commit(history.change((3,), 3))
+        history.leads(3, 2, (3,))
+    return checked(history.header, history.events, *LOGS, "min-isr")
+
+
 def produce(history: Cluster, record: str, copies: int, **request: Any) -> None:
     """A client's write is acknowledged, and this many copies of it are committed."""
     value = {"records": [record], "acks": -1, "idempotent": False, **request}
@@ -408,6 +449,44 @@ def aborted_input(bug):
     history.final_read("out-0", {place: f"o{place}" for place in range(len(inputs))})
     history.call("final-offsets", "g", {}, {"offsets": {"in-0": 3}})
     return checked(REAL, history.events, "exactly-once")
+
+
+@scenario(causes.NOT_OBSERVED, "GroupEventuallyConverges")
+def group_with_worker(bug):
+    """A pipeline's worker does not report its partitions. Another group is stuck, before or after its transaction."""
+    history = Cluster(clients=[1002])
+    if bug == BESIDE:
+        gains(history, "c", "audit")
+    history.add(INVOKE, "txn", process=1, key="app", value={"group": "billing", "transform": True})
+    return converged(history, ["billing"] if bug is None else ["billing", "audit"])
+
+
+@scenario(causes.DELETED_TOPIC, "WeakIsr")
+def replica_of_deleted_topic(bug):
+    """Broker 3 has an empty replica again after an interrupted deletion. Broker 2 has not deleted its own."""
+    history = Cluster(mode="zk")
+    history.add(INVOKE, "delete-topic", process=9, key="orders", value={})
+    history.about("replica-stopped", 3, {"deleted": True})
+    history.about("log-opened", 3, {"log_start_offset": 0, "end_offset": 0, "high_watermark": 0})
+    if bug == BESIDE:
+        history.truncates(2, 1, 0)
+    elif bug == AFTER:
+        history.writes(1, 0, "r2", role="leader")
+    history.reaches(1, 0, 3 if bug == AFTER else 2, (1, 2, 3))
+    return history.with_bug(None, 1, 0)
+
+
+@scenario(causes.POSTPONED, "LaggingFollowerRemoved")
+def paused_leader(bug):
+    """The leader's followers lag for 4 s, of which it is paused for 3 s. Beside: a follower is paused instead."""
+    history = Cluster(timing={"replica_lag_time_max_us": SECOND}, recovery_us={}, observations=["group-member-expired"])
+    history.writes(1, 0, "r2", role="leader")
+    history.observe("node-paused", 2 if bug == BESIDE else 1, None, None)
+    history.observe("node-resumed", 2 if bug == BESIDE else 1, None, None)
+    history.wait(3)
+    history.observe("node-started", 3, None, None)
+    history.wait(2 if bug == AFTER else 1)
+    return checked(history.header, history.events, "lagging-followers")
 
 
 # --- missing nodes ----------------------------------------------------------------------------------------------------

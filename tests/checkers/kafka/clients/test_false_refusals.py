@@ -39,6 +39,7 @@ def decide(history: PartitionHistory, allowed: bool) -> None:
         (UNKNOWN, KEY, lambda history: (history.asks("delete-topic", TOPIC, {}, INFO, {}), recover(history)), False),
         (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, OK, WRITE), True),
         (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, INFO, WRITE), False),
+        (GAP, KEY, lambda history: [history.asks("produce", KEY, WRITE, end, WRITE) for end in (INFO, OK)], True),
         (
             GAP,
             KEY,

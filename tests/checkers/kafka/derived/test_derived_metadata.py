@@ -130,3 +130,16 @@ def test_an_indeterminate_change_may_lack_its_notification(
     history.observe("derived-state", 11, {"what": "metadata cache", "rows": rows})
     history.recorder.fault(9_000_000, "quiet-end", None, {"nodes": {}})
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
+
+
+@pytest.mark.parametrize(
+    ("rows", "is_paused", "is_wrong"), [(WITHOUT_ACL, False, False), (IMAGE, False, True), (IMAGE, True, False)]
+)
+def test_a_healthy_cache_is_compared_at_a_step_of_a_migration(rows: dict, is_paused: bool, is_wrong: bool) -> None:
+    history = with_topic(mode="zk", zookeepers=[201], recovery_us={"connections": 1_000_000})
+    history.applied(1, 5, "e", (4, "RemoveAccessControlEntryRecord", ACL))
+    if is_paused:
+        history.observe("node-paused", 201)
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": rows}, at_us=9_000_000)
+    history.observe("migration-step", 11, {"step": "kraft", "node": 11})
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong

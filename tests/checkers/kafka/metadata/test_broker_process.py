@@ -24,11 +24,16 @@ def test_a_process_keeps_the_epoch_that_it_has_obeyed(own: int, restarts: bool, 
         ("kraft", "true", "RUNNING", True),
         ("kraft", "false", "RUNNING", False),
         ("kraft", "true", "PENDING_CONTROLLED_SHUTDOWN", False),
-        ("migration", "true", "RUNNING", False),
+        ("migration", "true", "RUNNING", True),
+        ("hybrid", "true", "RUNNING", False),
     ],
 )
 def test_a_running_broker_asks_before_it_shuts_down(mode: str, setting: str, before: str, is_broken: bool) -> None:
     history = WrittenHistory(mode=mode, zookeepers=[201], properties={"controlled.shutdown.enable": setting})
+    if mode == "hybrid":
+        history.header["mode"] = "migration"
+        history.observe("broker-registered", 11, {})
+        history.state(11, "follower", 1, leader=1)
     for state in (before, "SHUTTING_DOWN"):
         history.observe("broker-state", 11, {"state": state, "incarnation_id": "i"})
     assert broken_rules(history.header, history.recorder.events, BrokerProcess) == ["ShutdownIsControlled"] * is_broken

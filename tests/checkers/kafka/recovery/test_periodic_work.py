@@ -122,3 +122,16 @@ def test_only_a_healthy_controller_must_elect_an_eligible_replica(step: Step, is
 def test_settings_can_permit_an_imbalance(properties: dict[str, str], is_broken: bool) -> None:
     history = displaced(mode="zk", zookeepers=[201], properties=properties)
     assert bool(broken_at(history, 6 * SECOND, PreferredLeaders)) == is_broken
+
+
+@pytest.mark.parametrize(("controller", "is_broken"), [(3, True), (105, False)])
+def test_in_a_migration_the_controller_that_decides_must_elect(controller: int, is_broken: bool) -> None:
+    """The quorum has not taken over yet."""
+    history = displaced(mode="migration", zookeepers=[101], controllers=[105])
+    defaults = {"leader_recovery_state": 0, "adding_replicas": [], "removing_replicas": []}
+    for event in history.events:
+        for _, kind, fields in event.value["records"] if event.f == "metadata-applied" else ():
+            fields.update(defaults if kind == "PartitionRecord" else {})
+    history.observe("controller-renounced", 101, None, {})
+    history.observe("controller-claimed", controller, None, {}, controller_epoch=2)
+    assert bool(broken_at(history, 6 * SECOND, PreferredLeaders)) == is_broken

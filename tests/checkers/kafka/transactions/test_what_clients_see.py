@@ -205,3 +205,18 @@ def test_a_transaction_blocks_reads_only_until_its_timeout_or_a_successor(histor
         history.init("b")
     history.final_read("a-0", {}, stable=4)
     assert broken_rules(REAL, history.events, TransactionProgress) == broken
+
+
+@pytest.mark.parametrize(
+    ("failed", "replicas", "verdict"),
+    [([3], [2, 3], "valid"), ([3], [1, 2, 3], "invalid"), ([103], None, "invalid"), ([3], None, "unknown")],
+)
+def test_on_a_real_cluster_a_stuck_transaction_must_need_the_failed_node(failed, replicas, verdict):
+    """replicas: those of the coordinator's partition, if that was polled."""
+    history = TransactionHistory()
+    if replicas is not None:
+        seen = {"topic_id": "t", "isr": replicas, "replicas": replicas, "told_by": 2}
+        history.recorder.observe(0, "leader-seen", 2, "__transaction_state-0", seen, None, {"leader_epoch": 0})
+    history.recorder.fault(history.tick(), "heal", None, {"quiet_us": 0, "outside": failed})
+    history.init(type_="info")
+    assert result_of(REAL, history.events, TransactionProgress).verdict == verdict

@@ -1,0 +1,242 @@
+"""Compares the coordinator of a classic group with the requests that it got, and with its responses.
+
+Each coordinator is followed from its load or from a generation that it began. So these rules hold after a loss too.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import unquote
+
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.exchanges import ExchangeChecker
+from fencepost.checkers.kafka.groups.loaded import loaded_groups
+from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
+from fencepost.checkers.kafka.offsets.generations import STALE
+from fencepost.checkers.kafka.promises.decisions import DECIDED
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+
+_FENCING_ERRORS = ("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_INSTANCE_ID")
+
+
+@dataclass(slots=True)
+class _Group:
+    """One generation at one coordinator.
+
+    began: the generation or the load. home: its partition of __consumer_offsets.
+    assignment: by member, once it is stored. proposals: those of the leader's SyncGroup requests.
+    told, sent: the topics of each member, as the leader got them and as that member's JoinGroup had them.
+    inherited: instance id -> the partitions of a replaced static member, until its successor is answered.
+    rejoined: the members that have sent JoinGroup since. waiting: number -> such a request that has no response.
+    """
+
+    began: Event
+    home: str
+    generation: int
+    members: set[str]
+    assignment: dict[str, Sequence[str]] | None = None
+    leader: str | None = None
+    proposals: list[Mapping[str, Sequence[str]]] = field(default_factory=list)
+    told: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    sent: dict[str, Sequence[str]] = field(default_factory=dict)
+    inherited: dict[str | None, Sequence[str]] = field(default_factory=dict)
+    rejoined: set[str] = field(default_factory=set)
+    waiting: dict[int, ev.GroupRequest] = field(default_factory=dict)
+    removed: dict[str, ev.GroupMemberRemoved] = field(default_factory=dict)
+
+    @property
+    def is_rebalancing(self) -> bool:
+        """Whether a rebalance must have begun. The replacement of a static member needs none."""
+        has_join = any(request.member or request.instance is None for request in self.waiting.values())
+        return has_join or any(removal.why != "replaced" for removal in self.removed.values())
+
+
+class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
+    """Takes constant time for each heartbeat, and one pass over the members for each generation."""
+
+    name = "classic-requests"
+    rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE, DECIDED)
+    request_f = ev.GroupRequest.F
+    needs = frozenset({request_f})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: (coordinator, group id) -> the group, while it is known to be a classic one
+        self._groups: dict[tuple[int, str], _Group] = {}
+        #: member id -> the instance id with which it has joined
+        self._instances: dict[str | None, str | None] = {}
+
+    def _report(self, rule: Rule, did: str, event: ev.KeyedObservation, *others: Event) -> None:
+        message = f"At {seconds(event.time_us)} coordinator {event.node} of group {event.key} {did}"
+        self.report(rule, message, event, [other.index for other in others])
+
+    # --- the group ------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_load(self, report: ev.DerivedState) -> None:
+        for name, (generation, assignment) in loaded_groups(report).items():
+            self._groups[report.node, name] = _Group(report, report.key or "", generation, {*assignment}, assignment)
+
+    @handles()
+    def _on_unload(self, event: ev.CoordinatorUnloaded | ev.NodeStopped) -> None:
+        for place, group in list(self._groups.items()):
+            if place[0] == event.node and event.key in (None, group.home):
+                del self._groups[place]
+        if isinstance(event, ev.NodeStopped):
+            self.stopped(event.node)
+
+    @handles()
+    def _on_end_of_group(self, event: ev.ConsumerGroupChanged | ev.OffsetDeleted) -> None:
+        if isinstance(event, ev.ConsumerGroupChanged) or (event.of is None and event.error is None):
+            self._groups.pop((event.node, event.key), None)
+
+    @handles()
+    def _on_removed(self, event: ev.GroupMemberRemoved) -> None:
+        if (group := self._groups.get((event.node, event.key))) is None:
+            return
+        if event.why == "replaced" and event.member in group.members:
+            group.inherited[event.instance] = (group.assignment or {}).get(event.member, ())
+        group.members.discard(event.member)
+        group.removed[event.member] = event
+
+    @handles()
+    def _on_generation(self, event: ev.GroupGeneration) -> None:
+        before, home = self._groups.get((event.node, event.key)), self.state.metadata.home(OFFSETS_TOPIC, event.key)
+        self._groups[event.node, event.key] = _Group(
+            event, home, event.generation, {*event.members}, None, event.leader
+        )
+        if before is not None and (problem := _generation_problem(before, event)):
+            self._report(FOLLOWS, f"began generation {event.generation} {problem}", event, before.began)
+
+    @handles()
+    def _on_assignment(self, event: ev.GroupAssignment) -> None:
+        if (group := self._groups.get((event.node, event.key))) is None:
+            return
+        group.assignment = given = dict(event.assignment)
+        did = f"gave generation {event.generation} the assignment {given}"
+        if event.generation != group.generation or group.is_rebalancing:
+            self._report(FOLLOWS, f"{did}, although the next rebalance had begun", event, group.began)
+        elif not any(given == {one: sent.get(one, []) for one in group.members} for sent in group.proposals):
+            sent = f"sent {group.proposals[-1]}" if group.proposals else "sent none"
+            self._report(FOLLOWS, f"{did}, but the group's leader had {sent}", event, group.began)
+        elif not self._is_stored(group, event):
+            self._report(DECIDED, f"{did}, but {group.home} had not committed it", event, group.began)
+
+    def _is_stored(self, group: _Group, event: ev.GroupAssignment) -> bool:
+        """A group's record is `group=g3[...]`."""
+        partition = self.state.ledger.named[group.home]
+        log = partition.replica(event.node)
+        return any(
+            unquote(entry.record.partition("[")[0]) == f"{event.key}=g{event.generation}"
+            and (entry.offset < (log.high_watermark or 0) or partition.is_committed(entry))
+            for entry in reversed(log.entries)
+        )
+
+    # --- requests and responses -----------------------------------------------------------------------------------
+
+    @handles()
+    def _on_request(self, request: ev.GroupRequest) -> None:
+        self.opened(request)
+        if (group := self._groups.get((request.node, request.key))) is None:
+            return
+        if request.api == "join":
+            group.rejoined.add(request.member)
+            group.waiting[request.request] = request
+        elif request.api == "sync" and (request.member, request.generation) == (group.leader, group.generation):
+            group.proposals.append(request.assignment)
+
+    @handles()
+    def _on_response(self, response: ev.GroupResponse) -> None:
+        request = self.closed(response)
+        api, group = request.api, self._groups.get((response.node, response.key))
+        if api == "join" and response.error is None:
+            self._instances[response.member] = request.instance
+        if group is None or api == "consumer-heartbeat":
+            return
+        if request.index < group.began.index and response.time_us > group.began.time_us:
+            return  # It was handled before a downgrade.
+        group.waiting.pop(request.request, None)
+        if response.error in _FENCING_ERRORS and self.handled_at(response) is request:
+            self._check_refusal(group, request, response)
+        elif response.error is None and (problem := _response_problem(group, request, response)):
+            did = f"accepted the {api} of member {response.member or request.member}"
+            self._report(TRUE_RESPONSE, f"{did}, {problem}", response, request, group.began)
+
+    def _check_refusal(self, group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> None:
+        is_member = request.member in group.members and request.instance in (None, self._instances.get(request.member))
+        if is_member and (request.api in ("join", "leave") or request.generation == group.generation):
+            did = f"refused the {request.api} of member {request.member} with {response.error}"
+            why = f"although it is a member of generation {group.generation}"
+            self._report(SPURIOUS, f"{did}, {why}", response, request, group.began)
+
+    @handles()
+    def _check_commit(self, event: ev.OffsetsAccepted) -> None:
+        """A commit without a generation is for a group without members, unless it is in a transaction (KAFKA-9365)."""
+        group = self._groups.get((event.node, event.key))
+        if group is None or (event.generation < 0 and (not group.members or isinstance(event, ev.TxnOffsetsAccepted))):
+            return
+        if event.generation != group.generation or event.member not in (*group.members, *group.rejoined):
+            did = f"accepted a commit of {event.member or 'no member'} in generation {event.generation}"
+            why = f"although generation {group.generation} has the members {sorted(group.members)}"
+            self._report(STALE, f"{did}, {why}", event, group.began)
+
+
+def _generation_problem(before: _Group, event: ev.GroupGeneration) -> str | None:
+    """A static member stays even if it does not join again."""
+    if event.generation <= before.generation:
+        return f"after generation {before.generation}"
+    if back := sorted(before.removed.keys() & event.members.keys()):
+        return f"with the member {back[0]}, which it had removed"
+    if absent := sorted(one for one in before.members - before.rejoined if event.members.get(one, "") is None):
+        return f"with the member {absent[0]}, which had not sent JoinGroup"
+    waiting = {request.member for request in before.waiting.values() if request.member}
+    if dropped := sorted(waiting.union(before.members.difference(event.replaced)).difference(event.members)):
+        return f"without the member {dropped[0]}, which had neither left nor missed the rebalance"
+    return None
+
+
+def _response_problem(group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> str | None:
+    """Return a clause that says what is wrong with a response without an error."""
+    member = request.member
+    if request.api == "join":
+        return _join_problem(group, request, response)
+    if request.api == "leave":
+        return "but kept it in the group" if member in group.members else None
+    if request.api not in ("sync", "heartbeat"):
+        return None
+    if member not in group.members or request.generation != group.generation:
+        members = sorted(group.members)
+        return f"which had generation {request.generation}. Generation {group.generation} has the members {members}"
+    if group.is_rebalancing:
+        return "although a rebalance had begun"
+    assigned = None if group.assignment is None else sorted(group.assignment.get(member, ()))
+    if request.api == "sync" and assigned != sorted(response.assignment or ()):
+        return f"and gave it {response.assignment}. Its assignment is {'not stored' if assigned is None else assigned}"
+    return None
+
+
+def _join_problem(group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> str | None:
+    """Also note the successor of a static member, and the subscriptions of a new generation."""
+    member = response.member or ""
+    if member not in group.members and request.instance in group.inherited:
+        group.members.add(member)
+        if group.assignment is not None:
+            group.assignment[member] = group.inherited.pop(request.instance)
+    if member not in group.members or response.generation != group.generation:
+        return f"into generation {response.generation}. Generation {group.generation} has {sorted(group.members)}"
+    group.sent[member] = request.topics or ()
+    if group.assignment is None and response.leader != group.leader:
+        return f"and named the leader {response.leader} instead of {group.leader}"
+    if group.assignment is None and member == group.leader:
+        group.told = response.subscriptions
+        if group.told.keys() != group.members:
+            return f"and told this leader of the members {sorted(group.told)} instead of {sorted(group.members)}"
+    for one in group.sent if member == group.leader else (member,):
+        if sorted(group.sent[one]) != sorted(group.told.get(one, group.sent[one])):
+            return f"but the leader assigns {one} the topics {group.told[one]}. It subscribes to {group.sent[one]}"
+    return None

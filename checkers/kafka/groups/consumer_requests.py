@@ -1,0 +1,183 @@
+"""Compares the coordinator of a consumer group (KIP-848) with the requests that it got, and with its responses.
+
+A request is compared with the group just before and just after the coordinator handled it. So these rules hold after a
+loss too.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.exchanges import ExchangeChecker
+from fencepost.checkers.kafka.groups.coordinators import is_entitled
+from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
+from fencepost.checkers.kafka.offsets.generations import STALE
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+
+_Group = ev.ConsumerGroupChanged
+
+
+class ConsumerRequests(ExchangeChecker[ev.GroupRequest]):
+    """Each change costs one pass over the group."""
+
+    name = "consumer-requests"
+    rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE)
+    request_f = ev.GroupRequest.F
+    needs = frozenset({request_f, _Group.F})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: (coordinator, group id) -> its last snapshot
+        self._groups: dict[tuple[int, str], _Group] = {}
+        #: index of an open request -> the group before and after it was handled
+        self._around: dict[int, tuple[_Group | None, _Group]] = {}
+        #: The groups in which a member has a regular expression. A snapshot adds its matches to the topics.
+        self._with_regex: set[str] = set()
+
+    def _report(self, rule: Rule, did: str, event: ev.KeyedObservation, *others: Event) -> None:
+        message = f"At {seconds(event.time_us)} coordinator {event.node} of group {event.key} {did}"
+        self.report(rule, message, event, [other.index for other in others])
+
+    @handles()
+    def _on_unload(self, event: ev.CoordinatorUnloaded | ev.NodeStopped) -> None:
+        for place, group in list(self._groups.items()):
+            if place[0] == event.node and event.key in (None, group.partition):
+                del self._groups[place]
+        if isinstance(event, ev.NodeStopped):
+            self.stopped(event.node)
+
+    @handles()
+    def _on_request(self, request: ev.GroupRequest) -> None:
+        self.opened(request)
+        if (group := self._groups.get((request.node, request.key))) is not None:
+            self._around[request.index] = group, group
+        if request.regex:
+            self._with_regex.add(request.key)
+
+    # --- changes --------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_changed(self, group: _Group) -> None:
+        before, request = self._groups.pop((group.node, group.key), None), self.handled_at(group)
+        if not group.is_dropped:
+            self._groups[group.node, group.key] = group
+        if request is not None and request.request not in self.open[group.node]:
+            request = None
+        if request is not None and group.why == "deletion":
+            self._around.pop(request.index, None)
+        elif request is not None and (group.why == "downgrade" or request.member in ("", group.member)):
+            self._around[request.index] = before, group
+        if before is not None and not group.is_dropped and (problem := self._change_problem(before, group, request)):
+            self._report(FOLLOWS, problem, group, before, *filter(None, [request]))
+
+    def _change_problem(self, before: _Group, group: _Group, request: ev.GroupRequest | None) -> str | None:
+        """Only a member's own request changes what it holds. A static member that leaves gives up what it revokes."""
+        for name, member in group.members.items():
+            old = before.members.get(name)
+            if old is None or member == old:
+                continue
+            if name != group.member:
+                if any(member[part] != old[part] for part in ("epoch", "assigned", "revoking")):
+                    return f"changed the epoch or the partitions of member {name}, which had sent no request"
+                continue
+            released = {*old["assigned"], *old["revoking"]}.difference(member["assigned"], member["revoking"])
+            if group.why == "static leave":
+                released.difference_update(old["revoking"])
+            elif request is not None and request.owned is not None:
+                released.intersection_update(map(group.by_id, request.owned))
+            if released:
+                return f"took {sorted(released)} from member {name}, which had not confirmed that it gave them up"
+        return None
+
+    @handles()
+    def _check_commit(self, event: ev.OffsetCommitAccepted) -> None:
+        group = self._groups.get((event.node, event.key))
+        if group is not None and group.members and event.generation < 0:
+            did = f"accepted a commit without a member epoch, although it has the members {sorted(group.members)}"
+            self._report(STALE, did, event, group)
+
+    # --- responses ------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_response(self, response: ev.GroupResponse) -> None:
+        request = self.closed(response)
+        if (around := self._around.pop(request.index, None)) is None:
+            return
+        (before, after), name = around, response.member or request.member
+        if response.error is not None:
+            self._check_refusal(after, request, response)
+        elif problem := self._response_problem(before, after, name, request, response):
+            self._report(
+                TRUE_RESPONSE, f"accepted the {request.api} of member {name}, {problem}", response, request, after
+            )
+
+    def _check_refusal(self, group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> None:
+        """`ConsumerGroupStates` checks the heartbeats of the consumer protocol."""
+        member = group.members.get(request.member)
+        if (
+            request.api not in ("sync", "heartbeat", "commit")
+            or member is None
+            or request.instance != member["instance"]
+        ):
+            return
+        is_right = request.generation == member["epoch"] and request.api != "commit"
+        if response.error == "UNKNOWN_MEMBER_ID" or (response.error == "ILLEGAL_GENERATION" and is_right):
+            did = f"refused the {request.api} of member {request.member} with {response.error}"
+            self._report(
+                SPURIOUS, f"{did}, although it is a member in epoch {member['epoch']}", response, request, group
+            )
+
+    def _response_problem(
+        self, before: _Group | None, after: _Group, name: str, request: ev.GroupRequest, response: ev.GroupResponse
+    ) -> str | None:
+        """Return a clause that says what is wrong with a response without an error."""
+        api, epoch, member = request.api, request.generation, after.members.get(name)
+        if api in ("commit", "txn-commit"):
+            return None
+        if (
+            before
+            and api not in ("join", "leave")
+            and not is_entitled(before, name, request.instance, epoch, request.owned)
+        ):
+            return f"although it had no right to epoch {epoch} or to its instance id"
+        if api == "leave" or (api == "consumer-heartbeat" and epoch < 0):
+            stays = member is not None and member["epoch"] == ev.STATIC_LEAVE_EPOCH
+            is_done = stays if epoch == ev.STATIC_LEAVE_EPOCH else member is None
+            return None if is_done else "but the member's state does not show that leave"
+        if member is None:
+            return "but has no such member"
+        if api in ("sync", "heartbeat"):
+            assigned = {_by_name(partition) for partition in member["assigned"]}
+            is_right = assigned.issuperset(response.assignment or ())
+            return None if is_right else f"and gave it {response.assignment}. Its assignment is {member['assigned']}"
+        if response.generation != member["epoch"]:
+            return f"and gave it epoch {response.generation} instead of {member['epoch']}"
+        old = member if before is None else before.members.get(name, member)
+        topics = {*(old["topics"] if request.topics is None else request.topics)}
+        if topics != {*member["topics"]} and request.key not in self._with_regex:
+            return f"but has its subscription as {member['topics']} instead of {sorted(topics)}"
+        return None if api == "join" else _assignment_problem(old, member, request, response)
+
+
+def _assignment_problem(
+    old: ev.GroupMember, member: ev.GroupMember, request: ev.GroupRequest, response: ev.GroupResponse
+) -> str | None:
+    """A member sends all fields after a timeout, and so must get an assignment that it may have missed."""
+    if response.assignment is not None:
+        is_right = sorted(response.assignment) == sorted(member["assigned"])
+        return None if is_right else f"and gave it {response.assignment}. Its assignment is {member['assigned']}"
+    if (
+        None not in (request.topics, request.owned, request.rebalance_timeout_us)
+        or old["assigned"] != member["assigned"]
+    ):
+        return f"but did not send it its assignment {member['assigned']}"
+    return None
+
+
+def _by_name(partition: str) -> str:
+    """Return `orders-0` for `orders@1f-0`."""
+    topic_id, _, index = partition.rpartition("-")
+    return f"{topic_id.rpartition('@')[0]}-{index}"

@@ -1,0 +1,162 @@
+"""Compares the removal of a group's members, in both protocols, with what these members sent."""
+
+from collections.abc import Iterable, Iterator
+from functools import partial
+from typing import Any
+
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
+from fencepost.checkers.kafka.exchanges import ExchangeChecker
+from fencepost.checkers.kafka.groups.loaded import loaded_groups
+from fencepost.checkers.kafka.groups.rules import FOLLOWS
+from fencepost.checkers.kafka.stability.timeouts import EARLY
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+
+SILENT = timed_rule("SilentMemberRemoved", "A healthy coordinator removes a member that is silent for a whole session.")
+
+#: The time for messages and disks; and for a busy coordinator to learn of a new leader epoch.
+_MARGIN_US, _ELECTION_US = 300_000, 1_100_000
+#: (group, member id)
+_Member = tuple[str, str]
+
+
+class Sessions(ExchangeChecker[ev.GroupRequest], DeadlineChecker):
+    """A clock runs for each member at each coordinator. Every request and every response starts it again."""
+
+    name = "sessions"
+    rules = (SILENT, EARLY, FOLLOWS)
+    request_f = ev.GroupRequest.F
+    needs = frozenset({request_f})
+    frequent = frozenset({ev.DerivedState.F, ev.GroupRequest.F})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._timing: dict[str, int] = header["timing"]
+        self._is_on_time = has_known_timing(header)
+        #: (coordinator, group) -> its members
+        self._members: dict[tuple[int, str], set[str]] = {}
+        #: member -> its deadline; -> (timer, timeout) for each timeout that it has asked for
+        self._deadlines: dict[_Member, Deadline] = {}
+        self._timeouts: dict[_Member, set[tuple[str, int]]] = {}
+        #: (coordinator, group, member id) -> its last accepted heartbeat
+        self._heard: dict[tuple[int, str, str], ev.GroupRequest] = {}
+
+    # --- requests -------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_request(self, request: ev.GroupRequest) -> None:
+        self.opened(request)
+        if request.rebalance_timeout_us is not None and request.member:
+            self._note_timeouts(request.member, request)
+
+    @handles()
+    def _on_response(self, response: ev.GroupResponse) -> None:
+        request = self.closed(response)
+        member = response.member or request.member
+        if member != request.member:
+            self._note_timeouts(member, request)
+        if response.error in (None, "REBALANCE_IN_PROGRESS") and "heartbeat" in request.api and request.generation >= 0:
+            self._heard[request.node, request.key, member] = request
+        self._renew(response, request.key, (member,))
+
+    def _note_timeouts(self, member: str, request: ev.GroupRequest) -> None:
+        """The broker sets the session timeout of the consumer protocol, and retries a removal once in each interval."""
+        place = request.key, member
+        session_us = request.session_timeout_us or self._timing["group_consumer_session_timeout_us"]
+        timeouts = self._timeouts.setdefault(place, set())
+        timeouts.update((("session", session_us), ("rebalance", request.rebalance_timeout_us or 0)))
+        if place not in self._deadlines:
+            name = member.replace("{", "{{").replace("}", "}}")
+            expected = f"Coordinator {{node}} should have removed member {name} from group {{key}}"
+            self._deadlines[place] = Deadline(SILENT, 0, expected, "It has been silent", partial(self._needs, member))
+        within_us = session_us + self._timing["group_consumer_heartbeat_interval_us"] + _MARGIN_US
+        self._deadlines[place].within_us = max(self._deadlines[place].within_us, within_us)
+
+    # --- too late -------------------------------------------------------------------------------------------------
+
+    def _renew(self, event: ev.Observation, group: str, members: Iterable[str]) -> None:
+        """Start the clocks of these members again, or stop them if they are no longer members."""
+        for member in members:
+            if (deadline := self._deadlines.get((group, member))) is not None:
+                self.stop(deadline, event.node, group)
+                if self._is_on_time and member in self._members.get((event.node, group), ()):
+                    self.start(deadline, event, event.node, group)
+
+    def _set_members(self, event: ev.Observation, group: str, members: Iterable[str], renews: bool = True) -> None:
+        before, now = self._members.get((event.node, group), set()), {*members}
+        self._members[event.node, group] = now
+        self._renew(event, group, sorted(before | now if renews else before ^ now))
+
+    @handles()
+    def _on_load(self, report: ev.DerivedState) -> None:
+        for group, (_, members) in loaded_groups(report).items():
+            self._set_members(report, group, members)
+
+    @handles()
+    def _on_members(self, event: ev.GroupGeneration | ev.ConsumerGroupChanged) -> None:
+        renews = isinstance(event, ev.GroupGeneration) or event.why in ("load", "upgrade", "downgrade")
+        self._set_members(event, event.key, event.members, renews)
+
+    @handles()
+    def _on_unload(self, event: ev.CoordinatorUnloaded | ev.NodeStopped) -> None:
+        for node, group in list(self._members):
+            if node == event.node and event.key in (None, self.state.metadata.home(OFFSETS_TOPIC, group)):
+                self._set_members(event, group, ())
+        if isinstance(event, ev.NodeStopped):
+            self.stopped(event.node)
+
+    def _needs(self, member: str, clock: Clock) -> Iterator[Needs]:
+        """A member that waits for a response is not silent, and a removal needs a log that can be written."""
+        node, home = clock.node, self.state.metadata.home(OFFSETS_TOPIC, clock.key)
+        kinds = ev.LeaderStart, ev.IsrChanged, ev.FollowerStart, ev.ReplicaStopped
+        role = self.state.timeline.last(NOW, *kinds, node=node, key=home)
+        is_waiting = any(request.member == member for request in self.open[node].values())
+        if isinstance(role, ev.LeaderStart | ev.IsrChanged) and not is_waiting:
+            partition = self.state.ledger.named[home]
+            if len(role.isr) >= max(partition.min_isr, partition.leaders[node].min_isr):
+                since_us = max(role.time_us + _ELECTION_US, self.state.faults.directories[node])
+                yield Needs((node,), not_before_us=since_us)
+
+    # --- too early ------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _check_removal(self, event: ev.GroupMemberRemoved) -> None:
+        self._set_members(event, event.key, self._members.get((event.node, event.key), set()) - {event.member}, False)
+        if event.why in ("left", "replaced") and not _asks_for(self.handled_at(event), event):
+            message = (
+                f"At {seconds(event.time_us)} coordinator {event.node} of group {event.key} removed member "
+                f"{event.member} ({event.why}), but no request had asked for that"
+            )
+            self.report(FOLLOWS, message, event)
+
+    @handles()
+    def _check_expiry(self, event: ev.GroupMemberExpired) -> None:
+        asked = self._timeouts.get((event.key, event.member), ())
+        timeout_us = min((timeout_us for timer, timeout_us in asked if timer == event.timer), default=0)
+        heard: Event | None = (
+            self._heard.get((event.node, event.key, event.member)) if event.timer == "session" else None
+        )
+        waited_us = event.waited_us if heard is None else min(event.waited_us, event.time_us - heard.time_us)
+        if waited_us < timeout_us:
+            message = (
+                f"At {seconds(event.time_us)} coordinator {event.node} expelled member {event.member} of group "
+                f"{event.key} after {seconds(waited_us)}. That member's {event.timer} timeout is {seconds(timeout_us)}"
+            )
+            self.report(EARLY, message, event, () if heard is None else (heard.index,))
+
+
+def _asks_for(request: ev.GroupRequest | None, removal: ev.GroupMemberRemoved) -> bool:
+    """An administrator's LeaveGroup may name only the instance id."""
+    if request is None:
+        return False
+    names_instance = request.instance is not None and request.instance == removal.instance
+    if removal.why == "replaced":
+        return names_instance and request.api in ("join", "consumer-heartbeat")
+    is_leave = request.api == "leave" or (request.api, request.generation) == ("consumer-heartbeat", ev.LEAVE_EPOCH)
+    return is_leave and (request.member == removal.member or (names_instance and not request.member))

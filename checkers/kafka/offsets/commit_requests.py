@@ -1,0 +1,127 @@
+"""Compares a coordinator's commits and expiries with the requests that it got."""
+
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.checkers.kafka.exchanges import ExchangeChecker
+from fencepost.checkers.kafka.groups.loaded import loaded_groups
+from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
+from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+
+AS_SENT = Rule(
+    "CommitAppendedAsSent",
+    "A coordinator acknowledges a commit only after it has appended those offsets, for that member and generation.",
+    "KIP-447",
+)
+RETAINED = timed_rule("OffsetKeptForRetention", "An offset expires only after its whole retention.", source="KIP-211")
+
+
+class _Commit(NamedTuple):
+    """An accepted offset and its record. retention_us: the one that its request had, if any."""
+
+    event: Event
+    entry: LogEntry | None
+    retention_us: int | None
+
+
+class CommitRequests(ExchangeChecker[ev.GroupRequest]):
+    """Takes constant time for each commit."""
+
+    name = "commit-requests"
+    rules = (AS_SENT, RETAINED)
+    request_f = ev.GroupRequest.F
+    needs = frozenset({request_f, ev.OffsetCommitAccepted.F})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: The indexes of the open requests that were appended.
+        self._appended: set[int] = set()
+        #: (group, partition) -> its commits outside transactions
+        self._commits: dict[tuple[str, str | None], list[_Commit]] = {}
+        #: (coordinator, group) -> the earliest event with which it can have become empty; None while it has members
+        self._emptied: dict[tuple[int, str], Event | None] = {}
+
+    # --- commits --------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_request(self, request: ev.GroupRequest) -> None:
+        if request.offsets:
+            self.opened(request)
+
+    @handles()
+    def _on_accepted(self, event: ev.OffsetsAccepted) -> None:
+        appended = event.key, event.member, event.generation, event.offsets
+        for one in self.open[event.node].values():
+            if (one.key, one.member, one.generation, one.offsets) == appended:
+                self._appended.add(one.index)
+        if isinstance(event, ev.OffsetCommitAccepted) and (request := self.handled_at(event)):
+            for partition, offset in (event.record_offsets or {}).items():
+                entry = entry_at(self.state.ledger.named.get(event.partition), event.node, offset)
+                self._commits.setdefault((event.key, partition), []).append(_Commit(event, entry, request.retention_us))
+
+    @handles()
+    def _on_response(self, response: ev.GroupResponse) -> None:
+        if response.request not in self.open[response.node]:
+            return
+        request = self.closed(response)
+        if response.error is None and not response.partial and request.index not in self._appended:
+            message = (
+                f"At {seconds(response.time_us)} coordinator {response.node} of group {response.key} acknowledged the "
+                f"commit of {dict(request.offsets)} by {request.member or 'no member'} in generation "
+                f"{request.generation}, but had appended no such commit"
+            )
+            self.report(AS_SENT, message, response, (request.index,))
+
+    @handles()
+    def _on_stopped(self, event: ev.NodeStopped) -> None:
+        self.stopped(event.node)
+
+    # --- expiry ---------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_members(self, event: ev.GroupGeneration | ev.ConsumerGroupChanged | ev.GroupMemberRemoved) -> None:
+        if not isinstance(event, ev.GroupMemberRemoved):
+            self._emptied[event.node, event.key] = None
+        elif event.why != "replaced":
+            self._emptied[event.node, event.key] = event
+
+    @handles()
+    def _on_loading(self, event: ev.CoordinatorLoading) -> None:
+        self._emptied = {place: since for place, since in self._emptied.items() if place[0] != event.node}
+
+    @handles()
+    def _on_load(self, report: ev.DerivedState) -> None:
+        """The generation of an empty group follows the one in which its last member was removed."""
+        for group, (generation, members) in loaded_groups(report).items():
+            removals = self.state.timeline.all(ev.GroupMemberRemoved, key=group)
+            last = next((one for one in removals if one.generation in (generation - 1, generation)), None)
+            if members or last is not None:
+                self._emptied[report.node, group] = None if members else last
+
+    @handles()
+    def _check_expiry(self, event: ev.OffsetExpired) -> None:
+        """A later commit in a transaction may have replaced the last plain one, with the broker's retention."""
+        log = self.state.ledger.named[event.partition].replica(event.node)
+        commits = reversed(self._commits.get((event.key, event.of), ()))
+        commit = next((one for one in commits if one.entry is not None and log.holds(one.entry)), None)
+        if commit is None:
+            return
+        retention_us, place = self.header["timing"]["offsets_retention_us"], (event.node, event.key)
+        since = min([commit.event, *self.state.timeline.all(ev.GroupMemberRemoved, key=event.key)[:1]])
+        if place in self._emptied:
+            since = self._emptied[place] or commit.event
+        due_us = since.time_us + retention_us
+        if commit.retention_us is not None:
+            due_us = min(due_us, commit.event.time_us + commit.retention_us)
+        if event.time_us + self.state.faults.clock_error_us < due_us:
+            message = (
+                f"At {seconds(event.time_us)} coordinator {event.node} expired the offset of group {event.key} for "
+                f"{event.of}. The commit of {seconds(commit.event.time_us)} had to stay until {seconds(due_us)}"
+            )
+            self.report(RETAINED, message, event, (commit.event.index, since.index))

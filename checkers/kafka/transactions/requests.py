@@ -1,0 +1,268 @@
+"""Compares a transaction coordinator with the requests that it got, and with its own log.
+
+These rules hold after a loss too, because they use only the records that the coordinator's log still has. A failed
+append stays in the log but not in memory, so a coordinator may be in any state since its last certain one.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from fencepost.checkers.core.observations import has_transactions
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.exchanges import ExchangeChecker
+from fencepost.checkers.kafka.transactions.base import is_in_memory
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, DEAD, EMPTY, ONGOING, PREPARED, State
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+
+FOLLOWS = Rule(
+    "TxnStateFollowsRequests",
+    "Each state that a transaction coordinator writes follows from its last state and from a request or a timeout.",
+    "KIP-98, KIP-360, KIP-890",
+)
+TRUE_RESPONSE = Rule(
+    "TxnResponseIsTrue",
+    "A transaction coordinator confirms only what its log has replicated, and does not refuse the current producer.",
+    "KIP-98, KIP-890",
+)
+ADDED = Rule(
+    "WrittenOnlyIfAdded",
+    "A leader appends a transaction's records only after the coordinator has added the partition in that epoch.",
+    "KIP-890",
+)
+
+_VERDICTS = {"commit": COMMIT, "abort": ABORT}
+#: The reason for a state -> the requests that can be that reason.
+_CAUSED_BY = {"init": ("init",), "bump": ("init",), "fence": ("init",), "add": ("add",), "end": ("commit", "abort")}
+_FINAL_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE", "TRANSACTION_ABORTABLE")
+
+
+class TransactionRequests(ExchangeChecker[ev.TxnRequest]):
+    """Each request costs a look at the last states of its id."""
+
+    name = "transaction-requests"
+    rules = (FOLLOWS, TRUE_RESPONSE, ADDED)
+    request_f = ev.TxnRequest.F
+    needs = frozenset({request_f})
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return super().is_wanted(header) and has_transactions(header)
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._verifies = header["properties"].get("transaction.partition.verification.enable") != "false"
+        self._offsets_partitions = int(header["properties"]["offsets.topic.num.partitions"])
+        #: index of an open request -> the states that its coordinator can have had since it arrived; None for no state
+        self._seen_by: dict[int, list[State | None]] = {}
+        #: (producer id, epoch, partition)
+        self._added: set[tuple[int, int, str]] = set()
+
+    def _possible(self, key: str, node: int, before: int = NOW, may_lag: bool = False) -> list[State | None]:
+        """Return the states that the node can have in memory, the latest first. may_lag: the last may be pending."""
+        found: list[State | None] = []
+        for state in reversed(self.state.transaction_logs.states.get(key, ())):
+            log = state.partition.replicas.get(node)
+            if log is None or not log.holds(state.entry) or state.event.index >= before:
+                continue
+            found.append(None if state.name == DEAD else state)
+            load = self.state.timeline.last(NOW, ev.TxnCoordinatorLoaded, node=node, key=state.partition.key)
+            is_loaded = load is not None and state.event.index < load.index
+            is_certain = is_loaded or (len(found) > may_lag and is_in_memory(self.header, self.state, state))
+            if is_certain and state.entry.offset not in log.absent:
+                return found
+        return [*found, None]
+
+    @handles()
+    def _on_request(self, request: ev.TxnRequest) -> None:
+        self.opened(request)
+        self._seen_by[request.index] = self._possible(request.key, request.node, may_lag=request.api == "verify")
+
+    @handles()
+    def _on_stopped(self, event: ev.NodeStopped) -> None:
+        self.stopped(event.node)
+
+    def _partitions_of(self, request: ev.TxnRequest) -> set[str]:
+        """A group's partition may be added before __consumer_offsets exists."""
+        if request.group is None:
+            return {*request.partitions}
+        home, count = self.state.metadata.home(OFFSETS_TOPIC, request.group), self._offsets_partitions
+        return {f"{home}-{group_partition(request.group, count)}" if home == OFFSETS_TOPIC else home}
+
+    # --- states ---------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _check_state(self, event: ev.TxnStateWritten) -> None:
+        new = self.state.transaction_logs.states[event.key][-1]
+        for waiting in self.open[event.node].values():
+            if waiting.key == event.key:
+                self._seen_by[waiting.index].append(None if new.name == DEAD else new)
+        if new.name == ONGOING:
+            self._added.update((new.producer_id, new.producer_epoch, partition) for partition in new.partitions)
+        request = self.handled_at(event) if new.why in _CAUSED_BY else None
+        possible = self._possible(event.key, event.node, event.index)
+        if new.why in _CAUSED_BY and (request is None or request.api not in _CAUSED_BY[new.why]):
+            why = "No request had asked for that"
+        elif any(self._follows(new, old, request) for old in possible):
+            return
+        else:
+            cause = f"its reason ({new.why})" if request is None else _request(request)
+            why = f"That does not follow from {_state(possible[0])} and {cause}"
+        shown = [one.index for one in (request, possible[0] and possible[0].event) if one]
+        message = f"At {seconds(event.time_us)} broker {event.node} wrote {_state(new)} for {event.key}. {why}"
+        self.report(FOLLOWS, message, event, shown)
+
+    def _follows(self, new: State, old: State | None, request: ev.TxnRequest | None) -> bool:
+        if request is not None and new.why in ("init", "bump"):
+            return _is_initialised(new, old, request)
+        if old is None or new.event.timeout_us != old.event.timeout_us:
+            return False
+        if new.why == "expired":
+            return new.name == DEAD and old.name in (EMPTY, *COMPLETED)
+        if new.why == "markers":
+            is_completed = old.name in PREPARED and COMPLETED.get(new.name) == PREPARED[old.name]
+            return is_completed and not new.partitions and _succeeds(new.producer, old.producer)
+        added = self._partitions_of(request) if request is not None and new.why == "add" else ()
+        if new.producer_id != old.producer_id or {*new.partitions} != {*old.partitions, *added}:
+            return False
+        if request is None or new.why == "fence":
+            may_fence = request is None or request.producer[0] in (-1, old.producer_id)
+            is_aborted = old.name == ONGOING and PREPARED.get(new.name) == ABORT
+            return may_fence and is_aborted and new.producer_epoch > old.producer_epoch
+        if not _is_from(request, old) or old.name in PREPARED:
+            return False
+        if new.why == "add":
+            return new.name == ONGOING and new.producer_epoch == request.producer[1]
+        return _decides(new, request) and (old.name == ONGOING or (request.api == "abort" and request.version >= 2))
+
+    # --- responses ------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _check_response(self, response: ev.TxnResponse) -> None:
+        request = self.closed(response)
+        seen = self._seen_by.pop(request.index)
+        if response.error is None:
+            if any(one and one.replicated and self._confirms(one, request, response) for one in seen):
+                return
+            given = response.producer if request.api not in ("add", "verify") and response.producer[0] >= 0 else None
+            did = "accepted" if given is None else f"gave producer id {given[0]} and epoch {given[1]} in response to"
+            why = "no replicated state in its log says so. It had"
+        elif response.error in _FINAL_ERRORS and all(self._entitles(one, request) for one in seen):
+            did, why = f"sent {response.error} in response to", "it had"
+        else:
+            return
+        last = max(filter(None, seen), key=lambda one: one.event.index, default=None)
+        message = (
+            f"At {seconds(response.time_us)} broker {response.node} {did} {_request(request)} for {request.key}, "
+            f"but {why} {_state(last)}"
+        )
+        self.report(TRUE_RESPONSE, message, response, (request.index, *([last.event.index] if last else ())))
+
+    def _confirms(self, state: State, request: ev.TxnRequest, response: ev.TxnResponse) -> bool:
+        if request.api == "init":
+            return state.name == EMPTY and state.event.index > request.index and state.producer == (*response.producer,)
+        if request.api in _VERDICTS:
+            return _decides(state, request) and (request.version < 2 or _succeeds(response.producer, state.producer))
+        return (
+            state.name == ONGOING and _is_from(request, state) and self._partitions_of(request) <= {*state.partitions}
+        )
+
+    def _entitles(self, state: State | None, request: ev.TxnRequest) -> bool:
+        """Whether a coordinator in this state must not give the sender a final error."""
+        if state is None or (request.api == "init" and request.producer[0] < 0):
+            return request.api == "init"
+        if request.api in _VERDICTS and _decides(state, request):
+            return True
+        if state.producer != (*request.producer,) or _may_be_raised(state) or state.name in PREPARED:
+            return False
+        if request.api == "verify":
+            return {*request.partitions} <= {*state.partitions}
+        return (
+            state.name == ONGOING or request.api not in _VERDICTS or (request.api == "abort" and request.version >= 2)
+        )
+
+    # --- appends --------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _check_append(self, event: ev.LogAppend) -> None:
+        if not (self._verifies and event.is_of_transaction) or event.marker:
+            return
+        record = self.state.transaction_logs.of(event)[0]
+        added = (*record.producer, event.key)
+        if added not in self._added and self.is_new(*added):
+            message = (
+                f"At {seconds(event.time_us)} broker {event.node} appended records of producer {record.producer_id} to "
+                f"{event.key}, but no coordinator had added that partition in epoch {record.producer_epoch}"
+            )
+            self.report(ADDED, message, event)
+
+
+def _may_be_raised(state: State) -> bool:
+    """In protocol version 1, a coordinator keeps the epoch that it raised for an abort whose append has failed."""
+    return state.name == ONGOING and state.event.transaction_version < 2
+
+
+def _is_from(request: ev.TxnRequest, state: State) -> bool:
+    """Whether the request comes from the producer that has the id in this state."""
+    producer_id, epoch = request.producer
+    return producer_id == state.producer_id and 0 <= epoch - state.producer_epoch <= _may_be_raised(state)
+
+
+def _succeeds(new: Sequence[int], old: Sequence[int]) -> bool:
+    """Whether a producer id and epoch are the old ones, or the first epoch of a new id."""
+    return new[1] == (old[1] if new[0] == old[0] else 0)
+
+
+def _decides(state: State, request: ev.TxnRequest) -> bool:
+    """Whether the state has the decision that an EndTxn asks for. In protocol version 2 that raises the epoch."""
+    decision = state
+    while decision.name in COMPLETED and decision.previous is not None:
+        decision = decision.previous
+    producer = request.producer[0], request.producer[1] + (request.version >= 2)
+    is_asked = (PREPARED | COMPLETED).get(state.name) == _VERDICTS[request.api]
+    return is_asked and producer in (state.producer, decision.producer)
+
+
+def _is_initialised(new: State, old: State | None, request: ev.TxnRequest) -> bool:
+    """A producer gets a new epoch. Only the retry of a producer that had the epoch before gets the same (KIP-360)."""
+    if new.name != EMPTY or new.partitions or new.event.timeout_us != request.timeout_us:
+        return False
+    if old is None:
+        return True
+    if old.name not in (EMPTY, *COMPLETED):
+        return False
+    if request.producer[0] < 0 or (*request.producer,) == old.producer:
+        return (
+            new.producer_epoch > old.producer_epoch if new.producer_id == old.producer_id else new.producer_epoch == 0
+        )
+    is_retry = old.producer_epoch in (0, request.producer[1] + 1) and not _is_of_new_producer(old)
+    return is_retry and new.producer == old.producer
+
+
+def _is_of_new_producer(state: State) -> bool:
+    """Whether the state's epoch began with a producer that had none, so that every earlier producer is fenced."""
+    while state.previous is not None and state.previous.producer == state.producer:
+        if state.why == "bump" or (state.name in PREPARED and state.event.transaction_version >= 2):
+            return False
+        state = state.previous
+    return state.why == "init"
+
+
+def _state(state: State | None) -> str:
+    if state is None:
+        return "no state"
+    partitions = f" with {', '.join(state.partitions)}" if state.partitions else ""
+    details = f"producer {state.producer_id}, epoch {state.producer_epoch}, timeout {seconds(state.event.timeout_us)}"
+    return f"the state {state.name}{partitions} ({details})"
+
+
+def _request(request: ev.TxnRequest) -> str:
+    sender = "a new producer" if request.producer[0] < 0 else "producer {} in epoch {}".format(*request.producer)
+    if request.api == "init":
+        return f"the request of {sender} for an epoch, with a timeout of {seconds(request.timeout_us)}"
+    what = " ".join((request.api, *request.partitions)) if request.group is None else f"add group {request.group}"
+    return f"the request of {sender} to {what}"

@@ -1,0 +1,119 @@
+"""A group's coordinator is compared with the requests that it got. Each test changes a correct run."""
+
+from functools import cache
+
+import pytest
+from checked_history import broken_rules, with_change
+from group_runs import group_run, member
+
+from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
+from fencepost.checkers.kafka.groups.consumer_requests import ConsumerRequests
+from fencepost.checkers.kafka.groups.sessions import Sessions
+from fencepost.checkers.kafka.offsets.commit_requests import CommitRequests
+from fencepost.harness.simulation.execution import Execution
+from fencepost.histories.event import Event
+
+FOLLOWS, TRUE, SPURIOUS = "GroupFollowsRequests", "GroupResponseIsTrue", "NoSpuriousMemberFencing"
+STALE = "CommittedOffsetNeverOverwrittenByStaleGeneration"
+REQUEST, RESPONSE = "group-request", "group-response"
+
+
+@cache
+def run(protocol: str) -> Execution:
+    """A second consumer joins and leaves. The first commits, and crashes at 3.5 s."""
+    return group_run(
+        {"group.protocol": protocol, "enable.auto.commit": "true"},
+        member(1, 0, "subscribe"),
+        member(1.8, 0),
+        member(1.9, 0, "commit-offsets"),
+        member(2, 1, "subscribe"),
+        member(2.7, 0),
+        member(2.8, 0, "commit-offsets"),
+        member(3, 1, "unsubscribe"),
+        member(3.5, 0, "subscribe", restart="crash"),
+    )
+
+
+def broken(protocol: str, events: list[Event]) -> set[str]:
+    return {*broken_rules(run(protocol).header, events, ClassicRequests, ConsumerRequests, Sessions, CommitRequests)}
+
+
+def answer_to(protocol: str, api: str) -> dict:
+    """Return the fields that select the response to the last such request that has succeeded."""
+    events = run(protocol).recorder.events
+    asked = {one.value["request"] for one in events if one.f == REQUEST and one.value["api"] == api}
+    answered = [one.value["request"] for one in events if one.f == RESPONSE and one.error is None]
+    return {"request": max(asked.intersection(answered))}
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_correct_run_breaks_no_rule(protocol):
+    assert broken(protocol, run(protocol).recorder.events) == set()
+
+
+@pytest.mark.parametrize(
+    ("protocol", "f", "having", "change", "rule"),
+    [
+        ("classic", REQUEST, "heartbeat", {"generation": 0}, TRUE),
+        ("classic", REQUEST, "heartbeat", {"member": "other"}, TRUE),
+        ("classic", RESPONSE, "heartbeat", {"error": "ILLEGAL_GENERATION"}, SPURIOUS),
+        ("classic", REQUEST, "join", {"topics": ["other"]}, TRUE),
+        ("classic", RESPONSE, "join", {"generation": 1}, TRUE),
+        ("classic", RESPONSE, "join", {"leader": "other"}, TRUE),
+        ("classic", RESPONSE, "sync", {"assignment": ["other-0"]}, TRUE),
+        ("classic", "group-assignment", {}, {"assignment": {}}, FOLLOWS),
+        ("classic", REQUEST, "leave", {"member": "other"}, FOLLOWS),
+        ("classic", "group-member-removed", {"why": "left"}, {"member": "other"}, TRUE),
+        ("classic", "offset-commit-accepted", {}, {"member": "other"}, STALE),
+        ("classic", REQUEST, "commit", {"offsets": {"orders-0": 9}}, "CommitAppendedAsSent"),
+        ("classic", "group-member-expired", {}, {"waited_us": 1}, "NoEarlyTimeout"),
+        ("consumer", REQUEST, "consumer-heartbeat", {"generation": 99}, TRUE),
+        ("consumer", REQUEST, "consumer-heartbeat", {"topics": ["other"]}, TRUE),
+        ("consumer", RESPONSE, "consumer-heartbeat", {"generation": 99}, TRUE),
+        ("consumer", RESPONSE, "consumer-heartbeat", {"assignment": ["other@1-0"]}, TRUE),
+        ("consumer", RESPONSE, "commit", {"error": "UNKNOWN_MEMBER_ID"}, SPURIOUS),
+        ("consumer", REQUEST, {"generation": -1}, {"generation": -2}, FOLLOWS),
+    ],
+)
+def test_a_difference_breaks_a_rule(protocol, f, having, change, rule):
+    having = answer_to(protocol, having) if isinstance(having, str) else having
+    assert rule in broken(protocol, with_change(run(protocol).recorder.events, f, having, change))
+
+
+def test_a_partition_is_released_only_when_its_owner_has_confirmed_that():
+    events = [
+        one._replace(value={**one.value, "owned": None}) if one.f == REQUEST and one.value["generation"] > 0 else one
+        for one in run("consumer").recorder.events
+    ]
+    assert FOLLOWS in broken("consumer", events)
+
+
+def test_a_member_of_a_generation_has_joined_again():
+    events = [
+        one._replace(value={**one.value, "member": ""}) if one.f == REQUEST and one.value["api"] == "join" else one
+        for one in run("classic").recorder.events
+    ]
+    assert FOLLOWS in broken("classic", events)
+
+
+def test_an_assignment_is_committed_before_it_is_given_out():
+    events = [one for one in run("classic").recorder.events if one.f != "high-watermark"]
+    assert "DecidedBeforeUsed" in broken("classic", events)
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_silent_member_must_be_removed(protocol):
+    events = run(protocol).recorder.events
+    expiry = next(one for one in events if one.f == "group-member-expired")
+    late = expiry._replace(time_us=expiry.time_us + 1_000_000)
+    assert broken(protocol, [*(one for one in events if one.time_us < expiry.time_us), late]) == {"SilentMemberRemoved"}
+
+
+@pytest.mark.parametrize(("early_us", "rules"), [(0, set()), (1, {"OffsetKeptForRetention"})])
+def test_an_offset_expires_only_after_its_retention(early_us, rules):
+    events, header = run("consumer").recorder.events, run("consumer").header
+    commit = next(one for one in events if one.f == "offset-commit-accepted")
+    value = {"of": min(commit.value["offsets"]), "partition": commit.value["partition"], "record_offset": 99}
+    at_us = commit.time_us + header["timing"]["offsets_retention_us"] - early_us
+    expiry = commit._replace(f="offset-expired", value=value, time_us=at_us)
+    assert {*broken_rules(header, [*events[: commit.index + 1], expiry], CommitRequests)} == rules
