@@ -11,9 +11,9 @@ from urllib.parse import unquote
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
-from fencepost.checkers.kafka.groups.loaded import loaded_groups
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
 from fencepost.checkers.kafka.offsets.generations import STALE
+from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.kafka.promises.decisions import DECIDED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -180,7 +180,7 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
         group = self._groups.get((event.node, event.key))
         if group is None or (event.generation < 0 and (not group.members or isinstance(event, ev.TxnOffsetsAccepted))):
             return
-        if event.generation != group.generation or event.member not in (*group.members, *group.rejoined):
+        if event.generation != group.generation or event.member not in group.members | group.rejoined:
             did = f"accepted a commit of {event.member or 'no member'} in generation {event.generation}"
             why = f"although generation {group.generation} has the members {sorted(group.members)}"
             self._report(STALE, f"{did}, {why}", event, group.began)

@@ -7,8 +7,8 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
-from fencepost.checkers.kafka.groups.loaded import loaded_groups
 from fencepost.checkers.kafka.groups.rules import FOLLOWS
+from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.kafka.stability.timeouts import EARLY
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs

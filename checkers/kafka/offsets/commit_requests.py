@@ -6,8 +6,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
-from fencepost.checkers.kafka.groups.loaded import loaded_groups
 from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
+from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
