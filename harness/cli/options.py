@@ -130,7 +130,7 @@ WORKLOAD = Option(
     "--workload workload_kind",
     Choice(["plain", "transactions"]),
     "What the clients do. `transactions` adds transactions and an exactly-once pipeline.",
-    "transactions with a transactional.id and in a fifth of the generated KRaft clusters, otherwise plain",
+    "transactions with a transactional.id and in a third of the generated KRaft clusters, otherwise plain",
 )
 CLIENT_SETTINGS = (
     Option("--producer-properties", PATH, "Producer properties (Java or librdkafka), or Spring's application file."),

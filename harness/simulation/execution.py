@@ -3,19 +3,16 @@
 The phases are scheduled in virtual time, so a run can be stopped and inspected at any moment.
 """
 
-from dataclasses import replace
-from functools import partial
 from typing import Any, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.generated_cluster import GENERATED, given_producer_properties, with_generated_cluster
-from fencepost.harness.simulation.group_workload import with_member_lives
-from fencepost.harness.simulation.life_workload import generate_client_settings, with_life_cycles
+from fencepost.harness.simulation.generated_cluster import given_producer_properties, with_generated_cluster
+from fencepost.harness.simulation.generation import complete as complete
+from fencepost.harness.simulation.generation import fault_timing_of as fault_timing_of
 from fencepost.harness.simulation.operations.reading import purposes_in_header
 from fencepost.harness.simulation.recovered import has_recovered, have_converged
 from fencepost.harness.simulation.spec import (
     ON_ZOOKEEPER,
-    TRANSACTIONS,
     RunSpec,
     asked_in_header,
     config_of,
@@ -24,20 +21,12 @@ from fencepost.harness.simulation.spec import (
     with_required_quorum,
 )
 from fencepost.harness.simulation.spec_checks import reports_rebalances
-from fencepost.harness.simulation.timing import Phases, phases, physics, recovery_us
-from fencepost.harness.simulation.transactions_workload import with_transactions
+from fencepost.harness.simulation.timing import phases, physics, recovery_us
 from fencepost.harness.simulation.workload import (
-    PARTITIONS,
-    TOPICS,
-    Operations,
     brought_forward,
-    generate_workload,
-    keeping_placement,
-    sent_as_configured,
     services_us,
     without_load,
 )
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.client.classification import FINAL_READS
@@ -48,9 +37,6 @@ from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, Eff
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.migration_cluster import MigrationCluster
-from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.generators.selection import ALL, generate_schedule
-from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
@@ -58,71 +44,6 @@ from fencepost.nemesis.schedule.reading import fault_from_data
 _END_CHECK_US = 50_000
 #: The interval between checks whether the cluster has recovered.
 _RECOVERY_CHECK_US = 500_000
-
-
-def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
-    """Return the spec with a schedule and a workload. Those that it lacks are generated from the seed."""
-    faults = spec.faults
-    if faults is None:
-        has_several = spec.draw_from == ALL and config.kafka.log_directories > 1
-        kinds = f"{ALL},{LogDirectoryFailure.name}" if has_several else spec.draw_from
-        timing = fault_timing_of(spec, config, times)
-        generated = generate_schedule(lambda name: Stream(spec.seed, name), timing, kinds, spec.seed)
-        faults = [fault.to_data() for fault in generated]
-    workload = _generated_workload(spec, config, times) if spec.workload is None else spec.workload
-    return replace(spec, faults=faults, workload=workload, draws_cluster=False, workload_kind="")
-
-
-def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:
-    stream, shape, clients = partial(Stream, spec.seed), spec.shape, spec.shape.clients
-    factor = min(config.kafka.default_replication_factor, shape.brokers)
-    workload = generate_workload(
-        stream("workload"), shape, config.kafka, config.client, times, spec.topic_config, spec.draws_cluster
-    )
-    if spec.mode == "migration":
-        workload += generate_client_settings(stream("client settings"), clients, times)
-        workload.sort(key=lambda operation: operation["at_us"])
-    if spec.faults is None or spec.draws_cluster:  # a stored schedule keeps the workload of its seed
-        workload = with_life_cycles(workload, stream("lives"), clients, factor, not config.consumer.is_used, times)
-        if config.client.configures_groups:
-            workload = with_member_lives(workload, stream("members"), clients, config, times, _may_mix(spec, config))
-    if uses_transactions(spec):
-        level, density = spec.consumer_properties.get("isolation.level"), 2 if spec.workload_kind == TRANSACTIONS else 1
-        workload = with_transactions(workload, stream("transactions"), clients, factor, config, times, level, density)
-    workload = keeping_placement(workload, shape, spec.assignments)
-    return sent_as_configured(workload, config.producer) if given_producer_properties(spec) else workload
-
-
-def _may_mix(spec: RunSpec, config: EffectiveConfig) -> bool:
-    """Return whether groups may be upgraded, downgraded or change their assignor: not in the user's own cluster."""
-    is_generated = spec.sources.get("partition.assignment.strategy") == GENERATED
-    return spec.draws_cluster and (config.client.uses_consumer_protocol or is_generated)
-
-
-def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
-    """Return the input of the fault generators for this spec. In a migration, even seeds target the ZooKeeper side."""
-    kafka = config.kafka
-    offsets = [f"{OFFSETS_TOPIC}-{index}" for index in range(min(3, kafka.offsets_topic_num_partitions))]
-    if uses_transactions(spec):
-        homes = range(min(3, kafka.transaction_state_log_num_partitions))
-        offsets += [f"{TRANSACTIONS_TOPIC}-{index}" for index in homes]
-    topics = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
-    on_zookeeper = spec.mode == "zk" or (spec.mode == "migration" and spec.seed % 2 == 0)
-    return FaultTiming(
-        begin_us=times.faults_us,
-        end_us=times.heal_us,
-        fetch_timeout_us=kafka.controller_quorum_fetch_timeout_us,
-        session_timeout_us=(config.zookeeper_session_timeout_us if on_zookeeper else kafka.broker_session_timeout_us),
-        replica_lag_us=kafka.replica_lag_time_max_us,
-        client_session_us=config.client.session_timeout_us,
-        partitions=(*topics, *offsets),
-        quorum="zookeepers" if on_zookeeper else "controllers",
-        is_migration=spec.mode == "migration",
-        request_timeout_us=kafka.request_timeout_us if on_zookeeper else kafka.controller_socket_timeout_us,
-        sync_limit_us=config.zookeeper.tick_time_us * config.zookeeper.sync_limit_ticks,
-        group_protocol=config.client.group_protocol.lower() if config.client.configures_groups else "",
-        broker_request_timeout_us=kafka.request_timeout_us,
-    )
 
 
 def make_cluster(spec: RunSpec, config: EffectiveConfig, recorder: Recorder) -> SimulatedCluster:

@@ -15,16 +15,17 @@ from fencepost.harness.simulation.setting_ranges import (
     ENSEMBLE_RANGES,
     ID_EXPIRY_RANGES,
     MINOR_RANGES,
+    PRODUCER_EXPIRY_RANGES,
     PRODUCER_RANGES,
     SERVER_RANGES,
     TRANSACTION_RANGES,
     Ranges,
     random_settings,
 )
-from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, uses_transactions
+from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, uses_transactions, varies_clients
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
-from fencepost.model.configuration.known import RELEASE_OF_MODE
+from fencepost.model.configuration.known import RELEASE_OF_MODE, TRANSACTION_VERSION
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
@@ -36,6 +37,7 @@ GENERATED_WORDS = "chosen by the seed"
 
 #: The only modelled setting whose default differs between Kafka 4.0 and 4.1 (KIP-966).
 _ELR_SETTING = "eligible.leader.replicas.enable"
+_BALANCES = "auto.leader.rebalance.enable"
 
 #: Settings that make one wait outlast another; a third of the seeds get one. An offset commit outlasts a change of
 #: coordinator, a client outlasts the broker that forwards its request, or idle replicas fetch as rarely as allowed.
@@ -46,7 +48,7 @@ _WAITS: tuple[dict[str, str], ...] = (
 )
 #: Settings that are not a timeout or a size: their other values, and one in how many seeds has one.
 _CHOICES: dict[str, tuple[tuple[str, ...], int]] = {
-    "auto.leader.rebalance.enable": (("false",), 6),
+    _BALANCES: (("false",), 6),
     "controlled.shutdown.enable": (("false",), 12),
     "default.replication.factor": (("2", "4"), 6),
     "offsets.retention.check.interval.ms": (("200", "500", "2000"), 2),
@@ -58,13 +60,13 @@ _CHOICES_BY_MODE: dict[str, dict[str, tuple[tuple[str, ...], int]]] = {
 }
 #: A seed changes one in this many of the timeouts and sizes.
 _ONE_IN = (2, 4, 8)
-_COMPACTS_ONE_IN, _VARIES_PRODUCERS_ONE_IN = 3, 4
+_COMPACTS_ONE_IN, _VARIES_PRODUCERS_ONE_IN = 2, 4
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 #: The ranges of brokers and replicas, for the terminal output.
 BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
 
 _PROTOCOL, _STRATEGY, _AUTO_COMMIT = "group.protocol", "partition.assignment.strategy", "enable.auto.commit"
-_CONSUMER_ONE_IN, _CLASSIC_ONE_IN = 4, 5
+_CONSUMER_PERCENT, _CLASSIC_PERCENT = 40, 45
 _ASSIGNORS = (("CooperativeSticky", 5), ("Range", 2), ("Sticky", 1), ("RoundRobin", 1))
 #: In the times of the campaign profile.
 _COORDINATOR_RANGES: Ranges = {
@@ -128,13 +130,18 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         servers |= random_settings(minor, MINOR_RANGES[spec.mode], 2, needed)
         producers = {} if spec.producer_properties else random_settings(minor, PRODUCER_RANGES, 2)
     if uses_transactions(spec):
-        servers |= _transaction_settings(Stream(spec.seed, "transaction settings"), needed)
+        servers |= _transaction_settings(spec, needed)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
     if not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config):
         fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
         consumers, coordinators = _with_group_settings(spec.seed, spec.mode, consumers, fixed)
         servers |= coordinators
+    has_more_state = uses_transactions(spec) or not (consumers | spec.consumer_properties).keys().isdisjoint(
+        (_PROTOCOL, _STRATEGY)
+    )
+    if has_more_state and _BALANCES not in needed and Stream(spec.seed, "balance").chance(1, 2):
+        servers[_BALANCES] = "false"  # a coordinator that moves back loads again, which repairs what was stuck
     return replace(
         spec,
         properties=servers | spec.properties,
@@ -145,10 +152,20 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     )
 
 
-def _transaction_settings(rng: Stream, needed: dict[str, str]) -> dict[str, str]:
-    """Return random values for half of the settings of transactions. In a quarter of the seeds, idle ids expire."""
+def _transaction_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
+    """Return random values for half of the settings of transactions.
+
+    In a third of the seeds idle ids expire, in a fifth idle producers do, and a quarter has protocol version 1.
+    """
+    rng, fixed = Stream(spec.seed, "transaction settings"), needed | spec.properties
     settings = random_settings(rng, TRANSACTION_RANGES, 2, needed)
-    return settings | random_settings(rng, ID_EXPIRY_RANGES, 1, needed) if rng.chance(1, 4) else settings
+    if rng.chance(1, 3):
+        settings |= random_settings(rng, ID_EXPIRY_RANGES, 1, needed)
+    if rng.chance(1, 5) and not spec.producer_properties:
+        settings |= random_settings(rng, PRODUCER_EXPIRY_RANGES, 1, fixed)
+    if rng.chance(1, 4) and spec.mode == "kraft" and TRANSACTION_VERSION not in fixed:
+        settings[TRANSACTION_VERSION] = "1"
+    return settings
 
 
 def _with_group_settings(
@@ -156,19 +173,24 @@ def _with_group_settings(
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Return the generated settings of the consumers, and more of those of the brokers.
 
-    A quarter of the KRaft seeds uses the consumer protocol. Of all other seeds, a fifth rebalances eagerly or
+    A third of the KRaft seeds uses the consumer protocol. Of all other seeds, about a third rebalances eagerly or
     cooperatively with one of Kafka's assignors. Half of both commit automatically.
     consumers: the settings that the seed has chosen so far. fixed: those of the user and of the bugs.
     """
-    rng = Stream(seed, "group settings")
-    is_new = rng.chance(1, _CONSUMER_ONE_IN) and mode == "kraft" and fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES)
+    rng, varies = Stream(seed, "group settings"), varies_clients(seed)
+    may_be_new = varies and mode == "kraft" and fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES)
+    is_new = rng.chance(_CONSUMER_PERCENT, 100) and may_be_new
     protocol = fixed.get(_PROTOCOL, CONSUMER if is_new else CLASSIC).lower()
     chosen, servers = {}, {}
     if protocol == CONSUMER:
         chosen = {_PROTOCOL: CONSUMER, **({"group.remote.assignor": "range"} if rng.chance(1, 4) else {})}
         servers = random_settings(rng, _COORDINATOR_RANGES, 3)
         consumers = {name: value for name, value in consumers.items() if name not in CLASSIC_GROUP_PROPERTIES}
-    elif rng.chance(1, _CLASSIC_ONE_IN) or _STRATEGY in fixed or fixed.get(_AUTO_COMMIT, "").lower() == "true":
+    elif (
+        (rng.chance(_CLASSIC_PERCENT, 100) and varies)
+        or _STRATEGY in fixed
+        or fixed.get(_AUTO_COMMIT, "").lower() == "true"
+    ):
         chosen = {_STRATEGY: f"org.apache.kafka.clients.consumer.{rng.weighted(_ASSIGNORS)}Assignor"}
     if chosen:
         chosen |= random_settings(rng, _MEMBER_RANGES, 2) | ({_AUTO_COMMIT: "true"} if rng.chance(1, 2) else {})

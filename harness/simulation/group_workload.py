@@ -1,13 +1,15 @@
 """Add the lives of group members to a workload whose consumers have a protocol, an assignor or automatic commits.
 
 Each seed uses a random subset of the episodes. A consumer keeps the topics and settings that an episode gave it until
-the workload replaces it; the new one has those of the run. The episodes replace plain operations.
+the workload replaces it; the new one has those of the run. The episodes replace plain operations. A third are
+followed at once by another in the same group, which meets the rebalance that the first has begun.
 
 - *subscription*: a member subscribes to other topics, also to some that come and go.
 - *absence*: it unsubscribes, and comes back at once or later.
 - *stall*: it stops polling, for less or more than max.poll.interval.ms.
 - *replacement*: it is closed or crashes. Its successor has the same instance id, and perhaps other topics.
-- *visit*: one more member joins and soon leaves, so that partitions start to move and come back.
+- *visit*: one more member joins and soon leaves, so that partitions start to move and come back. A static one keeps
+  its partitions until its session expires.
 - *growth*: a topic gets another partition.
 - *roll*: all members of a group restart with the other protocol, or with another way to rebalance.
 """
@@ -53,7 +55,11 @@ def with_member_lives(
     added: Operations = []
     at_us = times.faults_us
     while (at_us := at_us + rng.between(1, 2 * mean_us)) < times.heal_us:
-        added += [one for one in rng.choice(chosen)(at_us, rng.below(clients)) if one["at_us"] < times.heal_us]
+        client = rng.below(clients)
+        added += rng.choice(chosen)(at_us, client)
+        if rng.chance(1, 3):
+            added += rng.choice(chosen)(at_us + lives.gap_us(), rng.choice((client, lives.fellow_of(client))))
+    added = [one for one in added if one["at_us"] < times.heal_us]
     return sorted([*thinned(plain, 2 * len(added), rng, times), *added], key=lambda operation: operation["at_us"])
 
 
@@ -82,9 +88,16 @@ class _MemberLives:
         rolls = [self.roll, self.roll] if self._others else []
         return [self.subscription, self.absence, self.stall, self.replacement, self.visit, self.growth, *rolls]
 
-    def _gap_us(self) -> int:
+    def gap_us(self) -> int:
         """Return a time from less than a round trip to several heartbeats."""
         return log_uniform(self._rng, 100, 4 * self.interval_us)
+
+    def fellow_of(self, client: int) -> int:
+        """Return any client of the same group."""
+        return self._rng.choice(self._members_of(client))
+
+    def _members_of(self, client: int) -> list[int]:
+        return [one for one in range(self._clients) if membership(one)["group"] == membership(client)["group"]]
 
     def _topics(self) -> list[str]:
         return sorted(self._rng.sample((*TOPICS, *EXTRA_TOPICS), self._rng.between(1, 4)))
@@ -102,12 +115,12 @@ class _MemberLives:
     def absence(self, at_us: int, client: int) -> Operations:
         return [
             self._member(at_us, client, "unsubscribe", keep=True),
-            self._member(at_us + self._gap_us(), client, "poll"),
+            self._member(at_us + self.gap_us(), client, "poll"),
         ]
 
     def stall(self, at_us: int, client: int) -> Operations:
-        longest_us = min(self._client.max_poll_interval_us * 3 // 2, self._heal_us - at_us)
-        busy_us = self._rng.choice((self._gap_us(), self._rng.between(longest_us * 2 // 3, longest_us)))
+        longest_us = max(0, min(self._client.max_poll_interval_us * 3 // 2, self._heal_us - at_us))
+        busy_us = self._rng.choice((self.gap_us(), self._rng.between(longest_us * 2 // 3, longest_us)))
         is_affordable = busy_us < min(self._heal_us - at_us, 20 * self.interval_us)
         return [self._member(at_us, client, "poll", busy_us=busy_us)] if is_affordable else []
 
@@ -116,10 +129,11 @@ class _MemberLives:
         return [self._successor(at_us, client, settings, self._rng.weighted((("leave", 3), ("crash", 1))))]
 
     def visit(self, at_us: int, client: int) -> Operations:
-        visitor = {"group": self._rng.choice(GROUPS), "instance": None, "second_consumer": True}
+        instance = f"visitor-{client}" if self._rng.chance(1, 4) else None
+        visitor = {"group": self._rng.choice(GROUPS), "instance": instance, "second_consumer": True}
         return [
             self._member(at_us, client, "subscribe", topics=self._topics(), restart="leave", **visitor),
-            self._member(at_us + self._gap_us(), client, "unsubscribe", **visitor),
+            self._member(at_us + self.gap_us(), client, "unsubscribe", **visitor),
         ]
 
     def growth(self, at_us: int, client: int) -> Operations:
@@ -131,7 +145,7 @@ class _MemberLives:
         if not is_back:
             self._rolled[group] = None
         restarts = []
-        for member in self._rng.shuffled([one for one in range(self._clients) if membership(one)["group"] == group]):
+        for member in self._rng.shuffled(self._members_of(client)):
             restarts.append(self._successor(at_us, member, {} if is_back else self._rng.choice(self._others), "leave"))
-            at_us += self._gap_us()
+            at_us += self.gap_us()
         return restarts

@@ -169,9 +169,10 @@ class LifeCycles:
             *self._offset_entries(self._topic)[:1],
         ]
         records = [self._produce(NAME, rng.below(partitions)) for _ in range(rng.between(1, 2))]
+        growth = [{"f": "create-partitions", "key": NAME, "count": PARTITIONS}] * (partitions < PARTITIONS)
         return [
             new_topic(NAME, partitions, self._factor, configs),
-            *rng.shuffled([*records, *(write() for write, _ in entries if rng.chance(2, 3))]),
+            *rng.shuffled([*records, *growth, *(write() for write, _ in entries if rng.chance(2, 3))]),
             {"f": "delete-topic", "key": NAME},
         ]
 

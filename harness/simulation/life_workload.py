@@ -31,6 +31,12 @@ WEIGHTS = {
 }
 #: The mean length of a life, with the pause before the next.
 _LIFE_US = 5_000_000
+#: The parts that a migration copies between ZooKeeper and the quorum, with their chance and their length there.
+_METADATA, _MIGRATION_PERCENT, _MIGRATION_LIFE_US = (
+    ("topic", "settings", "acls", "quotas", "credentials"),
+    75,
+    3_000_000,
+)
 #: A concurrent read starts at most one of these times after its write. A write takes a few milliseconds without faults.
 _READ_DELAYS_US = (500, 2_000, 10_000)
 #: One in this many plain operations gets a concurrent read.
@@ -49,15 +55,29 @@ _CHANGES = 12
 
 
 def with_life_cycles(
-    plain: Operations, rng: Stream, clients: int, replication_factor: int, uses_coordinator: bool, times: Phases
+    plain: Operations,
+    rng: Stream,
+    clients: int,
+    replication_factor: int,
+    uses_coordinator: bool,
+    times: Phases,
+    is_migration: bool = False,
 ) -> Operations:
     """Return the workload with the lives of this seed, sorted by time.
 
     uses_coordinator: False if the consumers keep their offsets in ZooKeeper; groups and offsets then have no lives.
+    is_migration: most kinds of metadata have lives, and short ones, so that each of its states meets each step.
     """
-    parts = [part for part, weight in WEIGHTS.items() if rng.chance(weight, 100)]
+    weights = WEIGHTS | dict.fromkeys(_METADATA if is_migration else (), _MIGRATION_PERCENT)
+    lives_us = dict.fromkeys(_METADATA if is_migration else (), _MIGRATION_LIFE_US)
+    parts = [part for part, weight in weights.items() if rng.chance(weight, 100)]
     cycles = LifeCycles(rng, clients, replication_factor, uses_coordinator, _busy_partitions(plain)).by_kind()
-    writes = [write for part in parts if part in cycles for write in _lives(cycles[part], rng, clients, times)]
+    writes = [
+        write
+        for part in parts
+        if part in cycles
+        for write in _lives(cycles[part], lives_us.get(part, _LIFE_US), rng, clients, times)
+    ]
     if "topic" in parts:
         plain = [operation for operation in plain if NAME not in (operation.get("key"), operation.get("topic"))]
     reads = []
@@ -72,10 +92,10 @@ def with_life_cycles(
     return sorted(operations, key=itemgetter("at_us"))
 
 
-def _lives(life: Callable[[], Operations], rng: Stream, clients: int, times: Phases) -> Operations:
+def _lives(life: Callable[[], Operations], life_us: int, rng: Stream, clients: int, times: Phases) -> Operations:
     """Return the writes of at least two lives, spread over the fault phase. A quarter follow the one before at once."""
     span_us = times.heal_us - times.faults_us
-    steps = [step for _ in range(max(2, span_us // _LIFE_US)) for step in life()]
+    steps = [step for _ in range(max(2, span_us // life_us)) for step in life()]
     last = life()
     steps += last[: rng.below(len(last) + 1)]
     gaps = [0 if rng.chance(1, 4) else rng.between(1, 1000) for _ in steps]

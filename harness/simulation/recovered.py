@@ -8,6 +8,7 @@ clients test it afterwards.
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from fencepost.model.broker.transactions.state import ONGOING, PREPARED
 from fencepost.model.client.groups.listening_member import ListeningMember
 from fencepost.model.protocol.group import partition_name
 
@@ -16,7 +17,7 @@ _SETTLED = ("Stable", "Empty", "Dead")
 
 
 def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bool:
-    """Return whether all servers run, the quorum and the controller work, and all replicas are in sync.
+    """Return whether all servers run, the quorum and the controller work, and replicas and coordinators are done.
 
     outside: the nodes that a fault has removed permanently; they are ignored. A migration must have finished.
     """
@@ -42,7 +43,13 @@ def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bo
         and _have_same_metadata(brokers)
         and _are_in_sync(brokers, outside)
         and all(group["state"] in _SETTLED for broker in brokers for group in broker["groups"].values())
+        and not any(_is_unfinished(one) for broker in brokers for one in broker.get("transactions", {}).values())
     )
+
+
+def _is_unfinished(transaction: Mapping[str, Any]) -> bool:
+    """Return whether a coordinator has work left for an id. Its service test would do that work in its place."""
+    return transaction["pending"] is not None or transaction["state"] in (ONGOING, *PREPARED)
 
 
 def have_converged(members: Collection[ListeningMember], state: Mapping[str, Any], partitions: Collection[str]) -> bool:

@@ -65,7 +65,7 @@ SERVER_RANGES: dict[str, Ranges] = {
     "migration": {**_EVERY_MODE, **_KRAFT, **_ZK},
 }
 #: Segments so short, and a cleaner so busy, that the internal topics are compacted many times in a run.
-COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), "log.cleaner.backoff.ms": (100, 1500)}
+COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), "log.cleaner.backoff.ms": (30, 1000)}
 ENSEMBLE_RANGES: Ranges = {
     "tickTime": (100, 300),
     "initLimit": (3, 15),
@@ -107,7 +107,7 @@ TRANSACTION_RANGES: Ranges = {
     "transaction.state.log.num.partitions": (1, 3),
     "transaction.state.log.load.buffer.size": (BYTES_PER_RECORD, 64 * BYTES_PER_RECORD),
     "add.partitions.to.txn.retry.backoff.max.ms": (1, 200),
-    "fencepost.producer.epoch.max": (3, 24),
+    "fencepost.producer.epoch.max": (3, 12),
     # A retry must often come before the transaction or the consumer's session times out.
     "request.timeout.ms": (500, 1000),
 }
@@ -115,6 +115,11 @@ TRANSACTION_RANGES: Ranges = {
 ID_EXPIRY_RANGES: Ranges = {
     "transactional.id.expiration.ms": (500, 6000),
     "transaction.remove.expired.transaction.cleanup.interval.ms": (100, 1000),
+}
+#: A partition forgets an idle producer only if both are short.
+PRODUCER_EXPIRY_RANGES: Ranges = {
+    "producer.id.expiration.ms": (800, 4000),
+    "producer.id.expiration.check.interval.ms": (50, 500),
 }
 
 #: (interval, timeout): a cluster works only if the timeout is at least twice the interval.

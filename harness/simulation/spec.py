@@ -51,7 +51,8 @@ from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.generators.selection import ALL
+from fencepost.nemesis.generators.registry import SINGLE_SEED
+from fencepost.nemesis.generators.selection import ALL, use_of
 from fencepost.nemesis.schedule.lint import check_hand_written
 from fencepost.nemesis.schedule.reading import schedule_from_data
 from fencepost.nemesis.schedule.validation import Topology, check_schedule
@@ -70,8 +71,8 @@ MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
 GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
 #: A cluster needs this long to start.
 MIN_DURATION_US = 1_000_000
-#: One in this many generated KRaft clusters runs transactions.
-_ONE_IN = 5
+#: This share of the generated KRaft clusters runs transactions, in percent, if their seed `varies_clients`.
+_TRANSACTIONS_PERCENT = 40
 _SHORT_TIMES = ("campaign", SHORTENED)
 
 
@@ -185,7 +186,13 @@ def uses_transactions(spec: RunSpec) -> bool:
         return spec.workload_kind == TRANSACTIONS
     if spec.producer_properties.get("transactional.id"):
         return True
-    return spec.draws_cluster and spec.mode == "kraft" and Stream(spec.seed, "which workload").chance(1, _ONE_IN)
+    is_chosen = Stream(spec.seed, "which workload").chance(_TRANSACTIONS_PERCENT, 100)
+    return spec.draws_cluster and spec.mode == "kraft" and varies_clients(spec.seed) and is_chosen
+
+
+def varies_clients(seed: int) -> bool:
+    """Return whether the seed may choose transactions or a way to rebalance: not if it repeats a single sequence."""
+    return use_of(seed) != SINGLE_SEED
 
 
 def spec_from_data(data: Any, where: str) -> RunSpec:

@@ -15,6 +15,7 @@ episodes:
 - *zombie*: a worker drops out of its group before or after it sends its offsets, and commits later.
 - *mixed*: while a transaction has an offset pending, another client commits or deletes that offset, or it expires.
 - *idle*: an id is used so seldom that it may expire. *deleted*: a topic is deleted during a transaction.
+- *denied*: an ACL refuses a transaction's second batch, so the producer must go on after a gap in its sequences.
 
 After the heal every id is initialised again and commits. Then the partitions are read at read_committed too.
 """
@@ -49,7 +50,7 @@ DOOMED_TOPIC = "scratch"
 #: A group without members, whose clients assign their partitions themselves.
 MANUAL = "manual"
 _PRODUCERS, _WORKERS = (0, 1, 3), (2, 4, 5)
-_COMMON = (("txn", 30), ("burst", 12), ("transform", 36))
+_COMMON = (("txn", 15), ("burst", 7), ("transform", 20), ("newcomer", 6))
 _RARE = (
     ("empty", 3),
     ("too large", 4),
@@ -61,11 +62,12 @@ _RARE = (
     ("deleted", 2),
     ("slow", 12),
     ("mixed", 8),
+    ("denied", 4),
 )
 #: The plain operations that make room for transactions, and the share of them that stays, in percent.
 _THINNED, _KEPT = ("produce", "poll", "commit-offsets", "fetch-offsets", "describe-config", "describe-topics"), 30
-#: An episode costs about as much CPU time as this many plain operations.
-_EPISODE_COST = 11
+#: The mean time between two episodes before and after the heal. Faults that wait for a step need many transactions.
+_GAP_US, _RECOVERY_GAP_US = 450_000, 1_500_000
 _SHORT_PAUSES_US = (2_000, 20_000, 200_000)
 _SERVICE_ATTEMPTS = 3
 
@@ -87,12 +89,11 @@ def with_transactions(
     generator = _Generator(rng, clients, replication_factor, config, times, isolation_level)
     kept = [operation for operation in plain if not _is_thinned(operation) or rng.chance(_KEPT, 100)]
     begin_us, end_us = times.faults_us * 6 // 10, services_us(times)
-    load = [operation["at_us"] for operation in plain if _is_thinned(operation) and operation["at_us"] >= begin_us]
-    episodes = max(1, density * (len(plain) - len(kept)) // _EPISODE_COST)
-    added = generator.beginning(begin_us)
-    for at_us in sorted(rng.sample(load, min(episodes, len(load)))):
-        if at_us < end_us:
-            added += generator.episode(at_us)
+    added, at_us = generator.beginning(begin_us), begin_us
+    while (
+        at_us := at_us + rng.between(1, 2 * (_GAP_US // density if at_us < times.heal_us else _RECOVERY_GAP_US))
+    ) < end_us:
+        added += generator.episode(at_us)
     last_us = max(operation["at_us"] for operation in plain if operation["at_us"] < times.final_us)
     operations = [*map(generator.with_isolation_level, kept), *added, *generator.service_tests(last_us)]
     return sorted(operations, key=lambda operation: operation["at_us"])
@@ -159,6 +160,7 @@ class _Generator:
             "txn": self._plain,
             "burst": self._burst,
             "transform": self._transform,
+            "newcomer": self._newcomer,
             "empty": self._empty,
             "too large": self._too_large,
             "timeout": self._timeout,
@@ -169,6 +171,7 @@ class _Generator:
             "deleted": self._deleted,
             "slow": self._slow,
             "mixed": self._mixed,
+            "denied": self._denied,
         }
 
     def beginning(self, at_us: int) -> Operations:
@@ -267,9 +270,9 @@ class _Generator:
             steps += rng.weighted((([], 4), ([["flush"]], 1), ([self._pause()], 1), ([steps[-1]], 1)))
         return steps
 
-    def _input(self, at_us: int, client: int) -> dict[str, Any]:
-        """Return a write by another client that gives the pipeline something to do."""
-        return one_write(max(at_us - 20_000, 0), self._other(client), INPUT, self._rng.below(PARTITIONS))
+    def _inputs(self, at_us: int, client: int) -> Operations:
+        """Return writes by another client that give each worker something to do, whichever partition it has."""
+        return [one_write(max(at_us - 20_000, 0), self._other(client), *place) for place in partitions_of((INPUT,))]
 
     def _offset_read(self, at_us: int, client: int, within_us: int) -> dict[str, Any]:
         read = operation_at(
@@ -316,10 +319,12 @@ class _Generator:
     def _transform(self, at_us: int) -> Operations:
         rng = self._rng
         if rng.chance(2, 3):
-            return [self._work(at_us)]
+            work = self._work(at_us)
+            return [*(self._inputs(at_us, work["client"]) if rng.chance(1, 3) else ()), work]
         pause = self._pause()
         work = self._work(at_us, [["offsets"], pause])
-        return [work, self._offset_read(at_us, work["client"], pause[1] + self._config.client.fetch_max_wait_us * 2)]
+        read = self._offset_read(at_us, work["client"], pause[1] + self._config.client.fetch_max_wait_us * 2)
+        return [*self._inputs(at_us, work["client"]), work, read]
 
     def _empty(self, at_us: int) -> Operations:
         return [self._txn(at_us, [])]
@@ -346,12 +351,18 @@ class _Generator:
             if rng.chance(1, 2)
             else self._txn(at_us, [*self._steps(), rng.choice((["flush"], self._send()))], "crash")
         )
-        if rng.chance(1, 2):
-            key = f"{self._prefix}-gone-{len(self._abandoned)}"
-            self._abandoned.append(key)
-            self._ids[key] = self._ids[crash["key"]]
-            crash["key"] = key
-        return [self._input(at_us, crash["client"]), crash]
+        return [*self._inputs(at_us, crash["client"]), self._with_new_id(crash) if rng.chance(1, 2) else crash]
+
+    def _newcomer(self, at_us: int) -> Operations:
+        """A transaction of a producer that no coordinator or partition knows yet."""
+        return [self._with_new_id(self._txn(at_us, [self._send(), self._send()]))]
+
+    def _with_new_id(self, operation: dict[str, Any]) -> dict[str, Any]:
+        """Return the transaction with an id that no other one has."""
+        key = f"{self._prefix}-gone-{len(self._abandoned)}"
+        self._abandoned.append(key)
+        self._ids[key] = self._ids[operation["key"]]
+        return {**operation, "key": key}
 
     def _rival(self, at_us: int) -> Operations:
         rng, pause = self._rng, self._pause()
@@ -375,12 +386,16 @@ class _Generator:
         away_us = 2 * client.heartbeat_interval_us + (client.session_timeout_us if how == "crash" else 0)
         if at_us + 2 * away_us >= self._times.heal_us:
             return self._transform(at_us)
-        steps: list[list[Any]] = [*rng.choice(([], [["offsets"]])), ["lose-group", how], ["pause", away_us * 5 // 4]]
+        steps: list[list[Any]] = [
+            *rng.choice(([], [], [["offsets"]])),
+            ["lose-group", how],
+            ["pause", away_us * 5 // 4],
+        ]
         zombie = self._work(at_us, steps, "commit", worker)
         successor = self._work(at_us + away_us * rng.between(6, 10) // 10, None, "commit", other)
         if self._is_static:
             successor["instance"] = zombie["instance"]
-        return [self._input(at_us, zombie["client"]), zombie, successor]
+        return [*self._inputs(at_us, zombie["client"]), zombie, successor]
 
     def _mixed(self, at_us: int) -> Operations:
         rng, pause = self._rng, self._pause()
@@ -404,6 +419,16 @@ class _Generator:
             {**other, **write, "at_us": at_us + rng.between(1, pause[1] + 5_000)},
             {**other, **read, "at_us": at_us + pause[1] + rng.between(5_000, 100_000)},
         ]
+
+    def _denied(self, at_us: int) -> Operations:
+        send = self._send(TOPICS[2])
+        if at_us + 500_000 >= self._times.heal_us:
+            return self._plain(at_us)
+        txn = self._txn(at_us, [send, ["flush"], ["pause", 100_000], send], "commit")
+        acl = {"key": f"topic:{send[1]}", "principal": f"User:client{txn['client']}", "operation": "WRITE"}
+        denial = operation_at(at_us + 40_000, self._other(txn["client"]), "create-acl", **acl, permission="DENY")
+        allowed = {**denial, "f": "delete-acl", "at_us": at_us + 200_000, "retry": True}
+        return [txn, denial, allowed, {**txn, "steps": [["pause", 150_000], send]}]
 
     def _idle(self, at_us: int) -> Operations:
         return [self._txn(at_us, [self._send()], producer=self._producers[0], name="idle")]

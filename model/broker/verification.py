@@ -91,6 +91,7 @@ class TransactionVerifier:
             retry_until_us = self._node.now_us + self._config.add_partitions_to_txn_retry_backoff_max_us
             self._queues[partition.name, producer_id] = []
             self._ask(_Question(request, partition.name, guard, retry_until_us, callback, context))
+            self._node.at_point("transaction.verifying")
 
     def is_required(self, transaction_version: int) -> bool:
         """Return whether the leader asks the coordinator about a transaction's first batch."""

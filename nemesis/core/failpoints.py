@@ -78,18 +78,41 @@ _TABLE = (
     Point("broker.truncated", "a partition's follower has truncated its log"),
     Point("broker.high-watermark", "a partition's leader has advanced its high watermark", OFTEN),
     Point("coordinator.loading", "a group coordinator begins to load a partition of __consumer_offsets"),
+    Point("coordinator.log-read", "a loading group coordinator has read a part of its partition"),
     Point("coordinator.loaded", "a group coordinator has loaded a partition of __consumer_offsets"),
     Point(
         "coordinator.commit-appended", "a group coordinator has written committed offsets, not yet replicated", OFTEN
     ),
+    Point("coordinator.appended", "a group coordinator has written any records, not yet replicated", OFTEN),
+    Point("coordinator.rebalancing", "a classic group has begun a rebalance, or a member must revoke partitions"),
     Point("coordinator.rebalanced", "a group has a new generation"),
+    Point("coordinator.assignment-appended", "a group coordinator has written an assignment, not yet replicated"),
+    Point("consumer.revoking", "a consumer with a rebalance listener has begun to give up partitions"),
     Point("transaction.loading", "a transaction coordinator begins to load a partition of __transaction_state"),
+    Point("transaction.log-read", "a loading transaction coordinator has read a part of its partition"),
     Point("transaction.loaded", "a transaction coordinator has loaded its partition and sent its markers again"),
+    Point("transaction.epoch-appended", "a transaction coordinator has written a producer's epoch, not yet replicated"),
+    Point("transaction.verifying", "a partition's leader has asked the coordinator about a transaction's batch", OFTEN),
+    Point(
+        "transaction.partitions-appended", "a transaction coordinator has added partitions, not yet replicated", OFTEN
+    ),
+    Point(
+        "transaction.offsets-appended", "a group coordinator has written a transaction's offsets, not yet replicated"
+    ),
+    Point("producer.ending", "a producer has asked to commit or abort its transaction", OFTEN),
     Point(
         "transaction.prepare-appended", "a transaction coordinator has written a decision, not yet replicated", OFTEN
     ),
     Point("transaction.decided", "a decision is replicated, and its markers are sent", OFTEN),
+    Point("transaction.markers-answered", "a transaction coordinator has one leader's response to its markers", OFTEN),
+    Point(
+        "transaction.complete-appended",
+        "a transaction coordinator has written that all markers are there, not yet replicated",
+        OFTEN,
+    ),
+    Point("transaction.fencing", "a transaction coordinator has begun to abort a transaction for a new producer"),
     Point("transaction.timed-out", "a transaction coordinator has begun to abort a transaction for its timeout"),
+    Point("transaction.expiring", "a transaction coordinator has written an idle id's tombstone, not yet replicated"),
     Point(
         "consumer.commit-answered",
         "a dual-commit consumer has the broker's answer and commits to ZooKeeper next",

@@ -19,6 +19,8 @@ class FaultTiming:
     sync_limit_us: after this time, ZooKeeper servers give up a silent leader or follower.
     group_protocol: `classic` or `consumer` if the run sets how its consumers rebalance or commit, otherwise empty.
     broker_request_timeout_us: after this time, a broker retries a request to another broker.
+    coordinators_percent: the share of the general schedules that hit only coordinators and their clients.
+    unreached: the failpoints and types of message that the run's settings rule out.
     """
 
     begin_us: int
@@ -34,6 +36,8 @@ class FaultTiming:
     sync_limit_us: int = 1_000_000
     group_protocol: str = ""
     broker_request_timeout_us: int = 3_000_000
+    coordinators_percent: int = 0
+    unreached: tuple[str, ...] = ()
 
     @property
     def side(self) -> str:

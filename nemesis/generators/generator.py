@@ -10,6 +10,7 @@ episodes. `registry` combines them all and has the weights.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import RandomSource
@@ -25,7 +26,7 @@ class Context:
     """What a generator may use.
 
     group: the nodes to target. at_us: the start of the episode.
-    kinds: the enabled kinds of fault with their weights, by their effect (`steps.Effect`).
+    kinds: the enabled kinds of fault with their weights, by their effect (such as `steps.CRASH`).
     earlier: the faults of the episode so far. spared: the name of a fault whose node the episode leaves out.
     """
 
@@ -122,3 +123,24 @@ def length_us(context: Context, faults: Sequence[Fault]) -> int:
         begins_us[fault.name] = begin_us
         end_us = max(end_us, begin_us + min(fault.duration_us, _LONGEST_TIMEOUTS * context.timeout_us))
     return end_us - context.at_us
+
+
+def in_time(faults: Sequence[Fault], end_us: int, wait_us: int) -> list[Fault]:
+    """Return the faults without those that are due at `end_us` or later, also because of the faults that they follow.
+
+    wait_us: the time that a fault is expected to wait for a failpoint or a message.
+    """
+    named: dict[str | None, tuple[int, Fault]] = {}
+    kept = []
+    for fault in faults:
+        begin_us, trigger = fault.begin_us, fault.at_point
+        if trigger is not None:
+            if trigger.after is not None and trigger.after in named:
+                before_us, before = named[trigger.after]
+                waits_for_end = trigger.point == FAULT_ENDED and before.until is None
+                begin_us = max(begin_us, before_us + before.duration_us * waits_for_end)
+            begin_us += trigger.delay_us + wait_us * (trigger.point not in (FAULT_BEGAN, FAULT_ENDED))
+        named[fault.name] = begin_us, fault
+        if begin_us < end_us:
+            kept.append(fault)
+    return kept

@@ -20,6 +20,36 @@ _TRANSACTION_TAKEOVER = (
     "transaction.prepare-appended",
     "transaction.decided",
 )
+_TRANSACTION_LOADING = ("transaction.loading", "transaction.log-read", "transaction.log-read", "transaction.loaded")
+#: Most transactions pass the first of these steps, and few the last three.
+_TRANSACTION_STEPS = (
+    *(
+        "transaction.verifying",
+        "transaction.partitions-appended",
+        "transaction.prepare-appended",
+        "transaction.decided",
+        "transaction.markers-answered",
+        "transaction.complete-appended",
+        "transaction.epoch-appended",
+        "received:WriteTxnMarkersRequest",
+    )
+    * 2,
+    "transaction.prepare-appended",
+    "producer.ending",
+    "transaction.fencing",
+    "transaction.timed-out",
+    "transaction.expiring",
+)
+_GROUP_STEPS = (
+    "coordinator.appended",
+    "coordinator.commit-appended",
+    "coordinator.rebalancing",
+    "coordinator.rebalanced",
+    "coordinator.assignment-appended",
+    "observed:group-member-removed",
+)
+#: Many runs never send these messages, or only while they start.
+_SELDOM_SENT = ("EndQuorumEpoch", "FetchSnapshot", "AllocateProducerIds", "StopReplica", "ControlledShutdown")
 _CHANGES = ("create-topic", "delete-topic", "alter-config", "reassign-partition")
 
 
@@ -34,6 +64,8 @@ class Group:
     healthy group passes the last two again and again. rejoined: the point at which a follower is back.
     steps: the points that mark progress or a change of state.
     messages: the types of its messages. requests: the kinds of fault with which an operator gives it work.
+    inner: the points between the steps of its operations. loading: those at which a new leader reads its state.
+    Only coordinators have these. A point or message that is listed several times is chosen more often.
     """
 
     partition: str
@@ -49,6 +81,8 @@ class Group:
     steps: tuple[str, ...]
     messages: tuple[str, ...]
     requests: tuple[str, ...] = _CHANGES
+    inner: tuple[str, ...] = ()
+    loading: tuple[str, ...] = ()
 
 
 #: Returns the group in a cluster with these times, for one partition.
@@ -61,10 +95,20 @@ def _steps(timing: FaultTiming, prefix: str, *observations: str) -> tuple[str, .
         *(
             name
             for name, point in POINTS.items()
-            if name.startswith(prefix) and supports_mode(point.modes, timing.side)
+            if name.startswith(prefix) and supports_mode(point.modes, timing.side) and name not in timing.unreached
         ),
         *(events.OBSERVED + name for name in observations),
     )
+
+
+def _reached(timing: FaultTiming, *names: str) -> tuple[str, ...]:
+    """Return these points or types of message, without those that the run cannot reach."""
+    return tuple(name for name in names if name not in timing.unreached)
+
+
+def _weighted(*messages: str) -> tuple[str, ...]:
+    """Return the types of message so that those which are seldom sent are seldom chosen."""
+    return tuple(message for message in messages for _ in range(1 if message.startswith(_SELDOM_SENT) else 3))
 
 
 def _home(timing: FaultTiming, partition: str, topic: str) -> str:
@@ -88,7 +132,7 @@ def quorum(timing: FaultTiming, partition: str) -> Group:
             ("raft.became-leader", "controller.claimed", "raft.leader-appended", "raft.high-watermark"),
             "raft.appended",
             tuple(step for step in _steps(timing, "raft.", "raft-state", "raft-truncate") if "voters" not in step),
-            events.RAFT_MESSAGES,
+            _weighted(*events.RAFT_MESSAGES),
         )
     return Group(
         partition,
@@ -122,7 +166,7 @@ def controller(timing: FaultTiming, partition: str) -> Group:
             ("controller.claimed", "controller.appended"),
             "controller.registered-broker",
             _steps(timing, "controller.", "broker-state", "node-started", "controller-renounced"),
-            (*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES),
+            _weighted(*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES),
         )
     return Group(
         partition,
@@ -171,12 +215,14 @@ def consumers(timing: FaultTiming, partition: str) -> Group:
         "clients",
         timing.quorum,
         (timing.session_timeout_us, timing.client_session_us),
-        ("coordinator.loading", "received:JoinGroupResponse", "received:SyncGroupRequest"),
+        ("coordinator.loading", "coordinator.rebalanced", "coordinator.assignment-appended"),
         ("coordinator.loading", "coordinator.loaded", "coordinator.commit-appended", "coordinator.rebalanced"),
         "coordinator.rebalanced",
-        _steps(timing, "coordinator.", "group-assignment", "group-member-removed", "offset-commit-accepted"),
-        events.GROUP_MESSAGES,
+        _steps(timing, "coordinator.", "group-member-removed", "offset-commit-accepted"),
+        _reached(timing, *events.GROUP_MESSAGES),
         ("elect-leader", "reassign-partition"),
+        (*_GROUP_STEPS, *["transaction.offsets-appended"] * 4 * timing.has_transactions),
+        ("coordinator.loading", "coordinator.log-read", "coordinator.log-read", "coordinator.loaded"),
     )
 
 
@@ -184,7 +230,8 @@ def members(timing: FaultTiming, partition: str) -> Group:
     """A group coordinator and consumers that revoke their partitions, in the protocol of the run."""
     steps = _steps(timing, "coordinator.", "consumer-state", "consumer-rebalanced")
     timeouts_us = (timing.session_timeout_us, timing.client_session_us, timing.client_session_us)
-    group = replace(consumers(timing, partition), timeouts_us=timeouts_us)
+    group = consumers(timing, partition)
+    group = replace(group, timeouts_us=timeouts_us, inner=(*group.inner, "consumer.revoking"))
     if timing.group_protocol != "consumer":
         return replace(
             group,
@@ -196,6 +243,7 @@ def members(timing: FaultTiming, partition: str) -> Group:
         election=("coordinator.loading", "observed:consumer-state", "observed:consumer-group-changed"),
         steps=(*steps, "observed:consumer-group-changed", "observed:member-epoch-sent"),
         messages=(*events.CONSUMER_GROUP_MESSAGES * 3, "OffsetCommitRequest", "OffsetCommitResponse"),
+        inner=(*group.inner, "observed:member-epoch-sent", "observed:member-epoch-sent"),
     )
 
 
@@ -214,7 +262,8 @@ def producers(timing: FaultTiming, partition: str) -> Group:
         _TRANSACTION_TAKEOVER,
         "received:InitProducerIdResponse",
         _steps(timing, "transaction.", "txn-state-written", "txn-offsets-accepted"),
-        (
+        _reached(
+            timing,
             *events.TRANSACTION_MESSAGES,
             *["EndTxnRequest"] * 4,
             "InitProducerIdRequest",
@@ -222,6 +271,8 @@ def producers(timing: FaultTiming, partition: str) -> Group:
             "ProduceRequest",
         ),
         ("elect-leader", "reassign-partition"),
+        _reached(timing, *_TRANSACTION_STEPS),
+        _TRANSACTION_LOADING,
     )
 
 
@@ -242,6 +293,8 @@ def markers(timing: FaultTiming, partition: str) -> Group:
         _steps(timing, "transaction.", "txn-state-written"),
         events.MARKER_MESSAGES,
         ("elect-leader", "reassign-partition"),
+        _reached(timing, *_TRANSACTION_STEPS),
+        _TRANSACTION_LOADING,
     )
 
 

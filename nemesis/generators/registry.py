@@ -22,6 +22,7 @@ from fencepost.nemesis.generators.steps import (
     cut_followers,
     cut_upstream,
     depose,
+    disconnect_in_step,
     disturb,
     fail_write,
     follow_up,
@@ -30,18 +31,23 @@ from fencepost.nemesis.generators.steps import (
     hit_again,
     hold_message,
     hold_request,
+    hold_until_step,
     impair_leader,
     interrupt,
+    interrupt_load,
+    interrupt_step,
     lag,
     miss,
     move_back,
     overtake_request,
+    pause_in_step,
     react,
     reconnect_clients,
     remove_follower,
     request,
     restart,
     stop_all,
+    stretch,
     timed_fault,
 )
 from fencepost.nemesis.sequences import (
@@ -61,7 +67,6 @@ from fencepost.nemesis.sequences.kraft import FaultSequence
 class Entry:
     """A generator of episodes.
 
-    weight: 0 keeps a hand-written sequence out of campaigns, as an example for the Hypothesis strategies.
     modes: where it applies. In a migration, `kraft` and `zk` mean the side that the seed targets.
     turns: the number of seeds in a round that repeat only this sequence. Narrower time windows need more.
     quorum_weight: the weight in a series of episodes that hits only the quorum, if it differs.
@@ -113,10 +118,16 @@ GENERAL: tuple[Entry, ...] = (
     _general("impaired-handover", 1, 4, during(impair_leader, chain(sometimes(_BEGINNING, 1, 2), hand_over))),
     _general("missed-changes", 1, 3, chain(request, miss, repeat(change_again, 1, 3))),
 )
-#: The episodes for the groups of transactions. No hand-written sequence knows those groups, so a seed that would use
-#: sequences repeats one of these.
-WITH_TRANSACTIONS = (
-    Entry("overtaken-requests", 8, repeat(overtake_request, 8, 16)),
+_INTERRUPTED_STEP = chain(interrupt_step, sometimes(interrupt_load, 1, 3))
+#: The episodes for coordinators and their clients. No hand-written sequence knows those groups, so a seed that would
+#: use sequences repeats one of these.
+AT_COORDINATORS = (
+    Entry("interrupted-step", 12, mix((_INTERRUPTED_STEP, 2), (during(stretch, _INTERRUPTED_STEP), 1))),
+    Entry("interrupted-load", 4, chain(mix((depose, 2), (hand_over, 1)), repeat(interrupt_load, 1, 2))),
+    Entry("lost-responses", 4, repeat(disconnect_in_step, 2, 5)),
+    Entry("slow-steps", 3, during(stretch, repeat(mix((pause_in_step, 2), (disconnect_in_step, 1)), 1, 3))),
+    Entry("overtaken-requests", 10, repeat(overtake_request, 4, 8)),
+    Entry("late-request", 6, chain(hold_until_step, sometimes(mix((hand_over, 1), (follow_up, 1)), 2, 3))),
     Entry("failing-appends", 3, cut_followers),
     Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
     Entry("failing-write", 2, fail_write),
@@ -129,6 +140,8 @@ FIRST_START = Entry(
 FIRST_START_ONE_IN = {"kraft": 2, "zk": 8}
 #: One in this many seeds loses a node permanently. A migration needs every node.
 PERMANENT_LOSS_ONE_IN = 5
+#: One in this many seeds falls quiet before the heal: of those that hit only coordinators, and of other general ones.
+QUIET_COORDINATORS_ONE_IN, QUIET_ONE_IN = 2, 4
 
 
 def _name(sequence: FaultSequence) -> str:
@@ -147,8 +160,8 @@ def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[Entry, 
 
 #: In a row of sequences: it does not apply to this mode.
 _NO = -1
-#: The hand-written sequences. One has a weight only while it finds a known bug that `--faults general` finds rarely or
-#: never; the comments name these bugs. The others are examples.
+#: The hand-written sequences. One is kept only while it finds a known bug that `--faults general` finds rarely or
+#: never; the comments name these bugs.
 SEQUENCES = _sequences(
     # KIP-903, KAFKA-13091, KAFKA-15021, KAFKA-15221, LATE-ALTER-PARTITION
     (kraft.request_under_way, 2, 0, 2, 0),
@@ -189,46 +202,6 @@ SEQUENCES = _sequences(
     (interrupted_changes.change_while_leaderless, 1, 1, _NO, 0),  # ELR-CLEARED
     (stale_state.missed_change, 1, 1, _NO, 0),  # KAFKA-14616
     (zookeeper.half_synchronised, _NO, 0, 2, 1),  # ZOOKEEPER-3911
-    *(
-        (example, 0, 0, 0, 0)
-        for example in (
-            kraft.successive_leaders,
-            kraft.moved_leadership,
-            kraft.last_replica_standing,
-            kraft.deaf_leader,
-            kraft.zombie_consumer,
-            interrupted_changes.cut_coordinator,
-            stale_senders.dead_leader,
-            stale_senders.slow_client,
-            stale_senders.left_behind_member,
-            stale_senders.late_fencing,
-        )
-    ),
-    *(
-        (example, 0, 0, _NO, 0)
-        for example in (
-            kraft.slow_learner,
-            kraft.three_leaders,
-            kraft.late_request,
-            kraft.unsynced,
-            kraft.thin_majority,
-            stale_state.uncommitted_change,
-            stale_state.busy_controller,
-        )
-    ),
-    *(
-        (example, _NO, 0, 0, 0)
-        for example in (
-            zookeeper.zombie_requests,
-            zookeeper.unseen_bounce,
-            zookeeper.late_requests,
-            zookeeper.lost_answers,
-            zookeeper.quick_restart,
-            zookeeper.lost_sessions,
-            zombies.replaced_receiver,
-            handovers.slow_follower_disk,
-        )
-    ),
 )
 #: The hand-written sequences of a migration. A seed with sequences has each with the probability `weight` / 6.
 MIGRATION_SEQUENCES = tuple(
@@ -247,6 +220,8 @@ MIGRATION_SEQUENCES = tuple(
 
 #: What consecutive seeds of the default campaign use: general episodes, several sequences, or one sequence repeatedly.
 GENERAL_SEED, SEQUENCES_SEED, SINGLE_SEED = "general", "sequences", "single"
+#: Some general and single seeds become this if the workload adds groups of coordinators.
+COORDINATORS_SEED = "coordinators"
 ROUND = (GENERAL_SEED, SEQUENCES_SEED, GENERAL_SEED, SINGLE_SEED, GENERAL_SEED)
 
 #: The weight of each group.

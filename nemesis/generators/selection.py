@@ -6,18 +6,23 @@
 - `core`: like `all`, but only with `core_kinds`, and no fault hits the warm-up or remains.
 - A list of kinds: episodes of those kinds. After one of the names above, it adds such episodes.
 - `beyond`, alone or in a list, adds faults that the protocol does not promise to survive.
+
+If the workload has transactions or sets how consumers rebalance, some general seeds hit only those coordinators and
+their clients. Some general seeds fall quiet before the heal: no later fault repairs what the last episode has left.
 """
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, sorted_by_time
+from fencepost.nemesis.core.faults import Fault, Trigger, sorted_by_time
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import registry
-from fencepost.nemesis.generators.swarm import Swarm
+from fencepost.nemesis.generators.generator import in_time
+from fencepost.nemesis.generators.swarm import Swarm, coordinator_groups, server_groups
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND, BEYOND_KINDS, generate_beyond
@@ -91,6 +96,33 @@ def _with_more(selection: str) -> tuple[str, str]:
     return (first.strip(), named) if first.strip() in MIXES else (selection, "")
 
 
+class Plan(NamedTuple):
+    """What a seed does. use: one of the registry's kinds of seed. quiet_us: when it falls quiet, or None."""
+
+    use: str
+    quiet_us: int | None = None
+
+
+def plan_of(streams: Callable[[str], RandomSource], timing: FaultTiming, selection: str, seed: int) -> Plan:
+    """Return the plan of the schedule that `generate_schedule` returns for the same arguments."""
+    rng, mix = streams("plan"), _with_more(_without_beyond(selection)[0])[0]
+    use = registry.GENERAL_SEED if mix == GENERAL else use_of(seed)
+    is_aimed = rng.chance(timing.coordinators_percent, 100) or use == registry.SINGLE_SEED
+    if mix not in MIXES or use == registry.SEQUENCES_SEED:
+        return Plan(use)
+    if is_aimed and coordinator_groups(timing):
+        use = registry.COORDINATORS_SEED
+    one_in = registry.QUIET_COORDINATORS_ONE_IN if use == registry.COORDINATORS_SEED else registry.QUIET_ONE_IN
+    if use == registry.SINGLE_SEED or timing.is_migration or not rng.chance(1, one_in):
+        return Plan(use)
+    return Plan(use, rng.between((timing.begin_us + timing.end_us) // 2, (timing.begin_us + 7 * timing.end_us) // 8))
+
+
+def use_of(seed: int) -> str:
+    """Return the seed's place in the round of the default campaign."""
+    return registry.ROUND[seed % len(registry.ROUND)]
+
+
 def generate_schedule(
     streams: Callable[[str], RandomSource], timing: FaultTiming, selection: str = ALL, seed: int = 0
 ) -> list[Fault]:
@@ -99,11 +131,15 @@ def generate_schedule(
     mix, named = _with_more(selection)
     if mix not in MIXES:
         mix, named = "", mix
-    faults = _generate_mix(streams("schedule"), timing, mix, seed) if mix else []
+    plan = plan_of(streams, timing, mix, seed)
+    faults = _generate_mix(streams("schedule"), timing, mix, seed, plan) if mix else []
+    end_us = plan.quiet_us or timing.end_us
+    faults = in_time(faults, end_us, timing.normalized().fetch_timeout_us)
     if mix == ALL and all(fault.at_point for fault in faults):
-        # The workload may never reach these points, and a run without a fault is wasted. These come last.
-        swarm = _swarm_of(streams("timed faults"), timing, CORE)
-        faults += replace(swarm, entries=[(registry.TIMED, 1)]).episode(timing.end_us * 19 // 20)[0]
+        # The workload may never reach these points, and a run without a fault is wasted. These come last, unless
+        # they would repair what a quiet seed is meant to show.
+        swarm = replace(_swarm_of(streams("timed faults"), timing, CORE), entries=[(registry.TIMED, 1)])
+        faults += in_time(swarm.episode(end_us * 19 // 20 if plan.quiet_us is None else timing.begin_us)[0], end_us, 0)
     if is_beyond:
         faults += generate_beyond(streams("beyond"), timing.normalized())
     if named:
@@ -133,27 +169,28 @@ def _only(faults: Sequence[Fault], kinds: Sequence[str]) -> list[Fault]:
 
 def _swarm_of(rng: RandomSource, timing: FaultTiming, selection: str) -> Swarm:
     """Return all general episodes for a mix. For a list of kinds, return those that work with any kind."""
-    entries = list(registry.GENERAL if selection in MIXES else (registry.TIMED, registry.CAUSAL_CHAIN))
-    if selection in MIXES and timing.has_transactions:
-        entries += registry.WITH_TRANSACTIONS
+    entries = registry.GENERAL if selection in MIXES else (registry.TIMED, registry.CAUSAL_CHAIN)
     return Swarm.of_all(rng, timing, entries, _kinds(timing, selection))
 
 
-def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int) -> list[Fault]:
-    turn, place = divmod(seed, len(registry.ROUND))
-    use = registry.GENERAL_SEED if mix == GENERAL else registry.ROUND[place]
+def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int, plan: Plan) -> list[Fault]:
+    if plan.quiet_us is not None:
+        # The last faults need the workload to reach their points.
+        timing = replace(timing, end_us=max(plan.quiet_us - timing.session_timeout_us // 2, plan.quiet_us * 3 // 4))
     swarm = _swarm_of(rng, timing, mix)
-    if use == registry.SINGLE_SEED and mix == ALL and timing.has_transactions:
-        return _generate_for_transactions(swarm)
-    if use == registry.SINGLE_SEED and mix == ALL and not timing.is_migration:
+    if plan.use == registry.SINGLE_SEED and mix == ALL and not timing.is_migration:
         turns = [entry for entry in registry.SEQUENCES if timing.side in entry.modes for _ in range(entry.turns)]
-        return swarm.repeated(turns[turn % len(turns)])
-    faults = _generate_general(swarm, mix != CORE) if use == registry.GENERAL_SEED else _generate_sequences(swarm)
-    if use == registry.SEQUENCES_SEED and timing.has_transactions:
-        faults += _generate_for_transactions(swarm)
+        return swarm.repeated(turns[seed // len(registry.ROUND) % len(turns)])
+    if plan.use == registry.COORDINATORS_SEED:
+        faults = _generate_for_coordinators(swarm)
+    elif plan.use == registry.GENERAL_SEED:
+        faults = _generate_general(replace(swarm, groups=server_groups(timing)), mix != CORE)
+    else:
+        faults = _generate_sequences(swarm)
+        faults += _coordinator_series(swarm) if timing.has_transactions else []
     if mix == CORE:
         return _only(faults, _kinds(timing, mix))
-    if not timing.is_migration and rng.chance(1, registry.PERMANENT_LOSS_ONE_IN):
+    if not timing.is_migration and plan.quiet_us is None and rng.chance(1, registry.PERMANENT_LOSS_ONE_IN):
         faults += _generate_remaining(rng, timing)
     return faults
 
@@ -169,16 +206,27 @@ def _generate_general(swarm: Swarm, may_hit_start: bool) -> list[Fault]:
     return faults if series else [*faults, *swarm.narrowed().scattered(rng.between(2, 5))]
 
 
-def _generate_for_transactions(swarm: Swarm) -> list[Fault]:
-    """Return a series of one kind of episode in the groups of transactions."""
-    entry = swarm.rng.weighted([(entry, entry.weight) for entry in registry.WITH_TRANSACTIONS])
-    return replace(swarm, entries=[(entry, 1)], groups=registry.TRANSACTION_GROUPS).back_to_back()
+def _generate_for_coordinators(swarm: Swarm) -> list[Fault]:
+    """Return one or two independent series that hit coordinators and their clients. A quarter are general episodes."""
+    rng, general = swarm.rng, replace(swarm, groups=coordinator_groups(swarm.timing))
+    return [
+        fault
+        for _ in range(rng.weighted(((1, 2), (2, 1))))
+        for fault in (general.narrowed().back_to_back() if rng.chance(1, 4) else _coordinator_series(swarm))
+    ]
+
+
+def _coordinator_series(swarm: Swarm) -> list[Fault]:
+    """Return a series of two of the episodes for coordinators, or of one."""
+    weighted = [(entry, entry.weight) for entry in registry.AT_COORDINATORS]
+    entries = [(swarm.rng.weighted(weighted), 1) for _ in range(swarm.rng.between(1, 2))]
+    return replace(swarm, entries=entries, groups=coordinator_groups(swarm.timing)).back_to_back()
 
 
 def _generate_sequences(swarm: Swarm) -> list[Fault]:
     """Return hand-written sequences at random times."""
     rng, timing = swarm.rng, swarm.timing
-    entries = [(entry, entry.weight) for entry in registry.SEQUENCES if entry.weight and timing.side in entry.modes]
+    entries = [(entry, entry.weight) for entry in registry.SEQUENCES if timing.side in entry.modes]
     count = rng.between(1, 6) if timing.is_migration else rng.between(4, 12)
     faults = replace(swarm, entries=entries).narrowed().scattered(count)
     for entry in registry.MIGRATION_SEQUENCES if timing.is_migration else ():
@@ -188,15 +236,24 @@ def _generate_sequences(swarm: Swarm) -> list[Fault]:
 
 
 def _generate_remaining(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
-    """Return faults that permanently remove a broker, a quorum member or one of each."""
+    """Return faults that permanently remove a broker, a quorum member or one of each.
+
+    They wait until the workload uses its topics. Without enough brokers, those could never be created.
+    """
     roles = rng.choice((("broker",), ("quorum",), ("broker", "quorum")))
     names = {"broker": "broker", "quorum": timing.quorum.removesuffix("s")}
+    point = "transaction.decided" if timing.has_transactions else "sent:FetchRequest"
     return [
         Fault(
             rng.choice(REMAINING),
             0,
-            rng.between(timing.begin_us, timing.end_us - 1),
             None,
+            Trigger(
+                point,
+                1,
+                rng.between(timing.begin_us, max(timing.begin_us, timing.end_us * 3 // 4)),
+                rng.below(timing.session_timeout_us),
+            ),
             {"role": names[role]},
             remains=True,
         )

@@ -34,6 +34,16 @@ def by_effect(kinds: Sequence[str]) -> dict[str, list[tuple[str, int]]]:
     return table
 
 
+def server_groups(timing: FaultTiming) -> tuple[tuple[GroupOf, int], ...]:
+    """Return the groups that every run of the mode has, with their weights."""
+    return MIGRATION_GROUPS if timing.is_migration else GROUPS
+
+
+def coordinator_groups(timing: FaultTiming) -> tuple[tuple[GroupOf, int], ...]:
+    """Return the groups that the run's workload adds, with their weights."""
+    return TRANSACTION_GROUPS * timing.has_transactions + MEMBER_GROUPS * bool(timing.group_protocol)
+
+
 def _subset(rng: RandomSource, weighted: Sequence[tuple[T, int]]) -> list[tuple[T, int]]:
     """Keep one item, chosen by weight, and each other item with the probability 1/2."""
     kept = rng.weighted([(item, item[1]) for item in weighted])
@@ -54,16 +64,11 @@ class Swarm:
     @classmethod
     def of_all(cls, rng: RandomSource, timing: FaultTiming, entries: Sequence[Entry], kinds: Sequence[str]) -> "Swarm":
         """Return the swarm that leaves nothing out."""
-        chosen = MIGRATION_GROUPS if timing.is_migration else GROUPS
-        if timing.has_transactions:
-            chosen += TRANSACTION_GROUPS
-        if timing.group_protocol:
-            chosen += MEMBER_GROUPS
         return cls(
             rng,
             timing.normalized(),
-            [(entry, entry.weight or 1) for entry in entries if timing.side in entry.modes],
-            chosen,
+            [(entry, entry.weight) for entry in entries if timing.side in entry.modes],
+            (*server_groups(timing), *coordinator_groups(timing)),
             by_effect(kinds),
             rng.choice(timing.partitions),
         )

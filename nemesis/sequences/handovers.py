@@ -83,30 +83,6 @@ def isolated_commit(rng: RandomSource, timing: FaultTiming, partition: str, at_u
     ]
 
 
-def slow_follower_disk(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """One ZooKeeper follower is down, and the other has a slow disk.
-
-    At a commit, the slow follower loses power and the leader is killed. The two followers then form the quorum.
-    """
-    session_us, down, slow = timing.session_timeout_us, f"away {at_us}", f"slow {at_us}"
-    committed = Trigger("zookeeper.committed", rng.between(1, 3), at_us + session_us // 8)
-    return [
-        Fault("kill", session_us, at_us, None, {"role": "zookeeper-follower"}, name=down),
-        Fault(
-            "slow-fsync",
-            session_us,
-            at_us,
-            None,
-            {"role": "zookeeper-follower", "but": down},
-            name=slow,
-            delay_us=rng.between(session_us // 100, session_us // 10),
-        ),
-        Fault("reassign-partition", 0, committed.from_us, None, {}, partition=partition),
-        Fault("power-loss", session_us // 4, None, committed, hit_by(slow)),
-        Fault("kill", session_us * 2, None, committed, HERE),
-    ]
-
-
 def _preferred_elections(timing: FaultTiming, at_us: int) -> list[Fault]:
     return [
         Fault("elect-leader", 0, at_us, None, {}, partition=partition, election="preferred")

@@ -5,7 +5,6 @@ of a retried request arrives. By then the change may have been applied, undone o
 from the timeouts after which the other nodes continue.
 """
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
@@ -114,25 +113,6 @@ def deaf_follower(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
         ),
         Fault("shutdown", rng.between(500, session_us // 4), goes_us, None, leader_of(partition)),
         Fault("elect-leader", 0, back_us, None, {}, partition=partition, election="preferred"),
-    ]
-
-
-def cut_coordinator(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A coordinator is cut off from controllers and brokers, but its clients still reach it."""
-    homes = [home for home in timing.partitions if home.startswith(OFFSETS_TOPIC)]
-    cut_us = timing.session_timeout_us * 2 + rng.between(0, timing.session_timeout_us * 2)
-    name = f"cut {at_us}"
-    return [
-        Fault(
-            "cut-roles",
-            cut_us,
-            at_us,
-            None,
-            leader_of(rng.choice(homes or [partition])),
-            others=timing.quorum,
-            name=name,
-        ),
-        Fault("cut-roles", cut_us, at_us, None, hit_by(name), others="brokers"),
     ]
 
 

@@ -41,47 +41,6 @@ def dead_broker(rng: RandomSource, timing: FaultTiming, partition: str, at_us: i
     ]
 
 
-def dead_leader(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A follower is briefly down, so the leader proposes a new ISR. The proposal is held, and the leader is killed."""
-    session_us = timing.session_timeout_us
-    asked = Trigger("broker.isr-proposed", rng.between(1, 3), at_us)
-    return [
-        Fault("kill", rng.between(500, session_us), at_us, None, follower_of(partition)),
-        Fault(
-            "hold",
-            session_us * 2 + rng.between(0, session_us * 2),
-            None,
-            asked,
-            HERE,
-            others=_controller_nodes(timing),
-            direction="out",
-        ),
-        Fault("kill", rng.between(500, session_us // 2), None, asked, HERE),
-    ]
-
-
-def slow_client(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A client's requests are held until it has timed out and rejoined its group."""
-    session_us = timing.client_session_us
-    return [
-        Fault(
-            "hold",
-            session_us + rng.between(session_us // 4, session_us * 2),
-            at_us,
-            None,
-            {"role": "client"},
-            others="brokers",
-            direction="out",
-        )
-    ]
-
-
-def left_behind_member(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A group starts a new generation, but the members' connections break before they learn of it."""
-    begun = Trigger("coordinator.rebalanced", rng.between(1, 2), at_us)
-    return [Fault("reset", 0, None, begun, HERE, others="clients")]
-
-
 def dead_follower(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """A follower's fetches are held, and it loses power. They arrive when it has restarted with a shorter log."""
     session_us = timing.session_timeout_us
@@ -140,29 +99,6 @@ def lost_response(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
         broken = Fault("reset", 0, None, done, HERE, others="brokers")
     down_us = timing.replica_lag_us + rng.between(timing.replica_lag_us // 2, timing.replica_lag_us)
     return [Fault("link", down_us, at_us, None, follower_of(partition), leader_of(partition)), broken]
-
-
-def late_fencing(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A follower outside the ISR catches up but has lost the controllers. The leader learns late that it is fenced."""
-    session_us = timing.session_timeout_us
-    behind_us = timing.replica_lag_us * 3 // 2 + rng.between(0, timing.replica_lag_us // 2)
-    latency_us = rng.between(session_us // 5, session_us // 2)
-    silent_us = at_us + behind_us - session_us - rng.between(0, latency_us)
-    name = f"fenced {at_us}"
-    return [
-        Fault("link", behind_us, at_us, None, follower_of(partition), leader_of(partition), name=name),
-        Fault("cut-roles", session_us * 2, silent_us, None, hit_by(name), others=timing.quorum),
-        Fault(
-            "slow",
-            session_us * 2,
-            silent_us,
-            None,
-            leader_of(partition),
-            others=timing.quorum,
-            direction="in",
-            latency_us=latency_us,
-        ),
-    ]
 
 
 def overtaken_proposal(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:

@@ -12,7 +12,7 @@ from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.sequences.interrupted_changes import (
     repeated_deletion,
 )
-from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, follower_of, hit_by
+from fencepost.nemesis.sequences.kraft import follower_of, hit_by
 
 #: The workload topic whose configuration these sequences change.
 _TOPIC = "orders"
@@ -42,51 +42,6 @@ def emptied_follower(rng: RandomSource, timing: FaultTiming, partition: str, at_
             direction="in",
             latency_us=rng.between(session_us // 20, session_us // 3),
         ),
-    ]
-
-
-def uncommitted_change(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """The active controller has just lost its quorum, and accepts a change that will never be committed.
-
-    The connection breaks before it responds. When the request is retried, the controller sees the change as done.
-    """
-    asked_us = at_us + rng.between(0, timing.fetch_timeout_us // 4)
-    written = Trigger("controller.appended", 1, asked_us)
-    return [
-        Fault(
-            "cut-roles",
-            timing.fetch_timeout_us * 3 + rng.between(0, timing.session_timeout_us),
-            at_us,
-            None,
-            ACTIVE,
-            others=timing.quorum,
-        ),
-        # No other request uses this value.
-        Fault(
-            "alter-config",
-            timing.session_timeout_us * 3,
-            asked_us,
-            None,
-            {},
-            topic=_TOPIC,
-            setting=f"retention.ms={at_us}",
-        ),
-        Fault("reset", 0, None, written, HERE, others="brokers"),
-    ]
-
-
-def busy_controller(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """The active controller cannot keep up, so requests become stale in its queue."""
-    session_us = timing.session_timeout_us
-    return [
-        Fault(
-            "slow-controller",
-            session_us * 2 + rng.between(0, session_us * 2),
-            at_us,
-            None,
-            ACTIVE,
-            delay_us=rng.between(session_us // 100, session_us // 5),
-        )
     ]
 
 

@@ -33,20 +33,3 @@ def replaced_controller(rng: RandomSource, timing: FaultTiming, partition: str, 
         ),
         Fault("delete-controller", 0, deleted_us),
     ]
-
-
-def replaced_receiver(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A broker's session expires, and the controller's resulting requests are held.
-
-    Another broker registers again before they arrive, and the controller is too slow to cancel them.
-    """
-    session_us = timing.session_timeout_us
-    first = f"session ended {at_us}"
-    held_us = rng.between(session_us // 4, session_us // 3)
-    sent_us = at_us + held_us // 4
-    return [
-        Fault("hold", held_us, at_us, None, ACTIVE, others="brokers", direction="out"),
-        Fault("expire-session", 0, at_us, None, {"role": "standby-controller"}, name=first),
-        Fault("slow-controller", held_us // 2, sent_us, None, ACTIVE, delay_us=held_us),
-        Fault("expire-session", 0, sent_us, None, {"role": "standby-controller", "but": first}),
-    ]

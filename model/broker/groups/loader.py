@@ -165,6 +165,7 @@ class GroupLoader:
                     self._unload(shard, f"offset {record.offset}: {failure}")
                     return
             self.replay(shard, record)
+        self._node.at_point("coordinator.log-read")
         if error is None and not records:
             shard.end_offset = end_offset
         if self.is_loaded(shard.end_offset, end_offset, error):
@@ -225,6 +226,7 @@ class GroupLoader:
             write.end_offset = shard.end_offset = write.base_offset + len(records)
             if not write.settled:
                 shard.writes.append(write)
+            self._node.at_point("coordinator.appended")
         return write
 
     def await_commit(self, shard: GroupPartition) -> Write:

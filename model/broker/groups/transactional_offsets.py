@@ -113,6 +113,7 @@ class TransactionalOffsets(GroupDeletion):
                 write,
                 producer=[request.producer_id, request.producer_epoch],
             )
+            self._node.at_point("transaction.offsets-appended")
         write.then(then, *args)
 
     @staticmethod

@@ -46,10 +46,12 @@ class TransactionCoordinator(TransactionEndings):
             self.answer_from_memory(transaction.transactional_id, InitProducerIdResponse(error), reply)
         elif transaction.value.state == ONGOING:
             self.fence(transaction, FENCE, self._answer_fence, reply)
+            self._node.at_point("transaction.fencing")
         elif isinstance(value := self._next_epoch(transaction.value, request), str):
             self.answer_from_memory(transaction.transactional_id, InitProducerIdResponse(value), reply)
         else:
             self.append(transaction, value, "init" if request.producer_id < 0 else "bump", self._answer_init, reply)
+            self._node.at_point("transaction.epoch-appended")
 
     def _find_or_create(self, request: InitProducerIdRequest) -> Transaction | str:
         """Return the id's state or an error. A new id has epoch -1, and is only in memory."""
@@ -124,6 +126,7 @@ class TransactionCoordinator(TransactionEndings):
         else:
             added = value.with_partitions(request.partitions, request.transaction_version, self._node.wall_us)
             self.append(transaction, added, "add", self._answer_add, response, reply)
+            self._node.at_point("transaction.partitions-appended")
 
     @staticmethod
     def _answer_add(

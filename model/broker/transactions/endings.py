@@ -212,6 +212,7 @@ class TransactionEndings(MarkerChannel):
         for transaction in self._idle((EMPTY, *COMPLETED)):
             if transaction.value.update_us + self._config.transactional_id_expiration_us <= self._node.wall_us:
                 self.append(transaction, transaction.value._replace(state=DEAD), "expired", _ignore)
+                self._node.at_point("transaction.expiring")
 
     def _idle(self, states: tuple[str, ...]) -> list[Transaction]:
         return [one for one in self.served() if one.pending is None and one.value.state in states]

@@ -152,6 +152,7 @@ class MarkerChannel(TransactionStateManager):
             self.cancel(completion)
             return
         completion.remaining = [one for one in completion.remaining if results.get(one, "") is not None]
+        self._node.at_point("transaction.markers-answered")
         failed = [partition for partition, error in results.items() if error is not None]
         if failed:
             self._retry(completion, self._route, failed)
@@ -166,6 +167,7 @@ class MarkerChannel(TransactionStateManager):
     def _write(self, completion: Completion) -> None:
         if not completion.transaction.shard.is_dropped:
             self.append(completion.transaction, completion.completed, "markers", self._on_written, completion)
+            self._node.at_point("transaction.complete-appended")
 
     def _on_written(self, error: str | None, transaction: Transaction, completion: Completion) -> None:
         """Retry a failed append. Complete* stays pending, and it is the only append that the coordinator retries."""

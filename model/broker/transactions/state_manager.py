@@ -126,6 +126,7 @@ class TransactionStateManager:
             else:
                 shard.transactions.pop(name, None)
         shard.loaded_offset = records[-1].offset + 1 if records else end_offset
+        self._node.at_point("transaction.log-read")
         if shard.loaded_offset < end_offset:
             self._load_later(shard)
         else:

@@ -147,6 +147,7 @@ class ListeningMember(GroupMember):
     def _commit_for_revocation(self, partitions: Collection[TopicPartition]) -> None:
         """Stop reading the partitions, and begin the automatic commit. `_is_committed` is None until that ends."""
         self._revoking, self._is_committed = tuple(partitions), False
+        self._client.at_point("consumer.revoking")
         if self.auto_commit is not None and self.offsets_to_commit():
             self._is_committed = None
             self.auto_commit.commit("revocation", self._client.config.max_poll_interval_us, self._on_committed)

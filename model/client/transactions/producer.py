@@ -295,6 +295,7 @@ class TransactionalProducer:
                 self._requests.add(
                     EndTxnRequest(*producer, self.state == COMMITTING, self.transaction_version, self._client.principal)
                 )
+                self._client.at_point("producer.ending")
             else:
                 self._end_transaction()
 

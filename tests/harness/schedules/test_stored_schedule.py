@@ -79,7 +79,7 @@ def test_another_run_is_announced(
 
 
 def test_a_consumer_property_changes_a_stored_run(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    stored = spec_of("--seed", 7001, "--workload", "transactions")
+    stored = spec_of("--seed", 7008, "--workload", "transactions")
     assert "session.timeout.ms" in stored["consumer_properties"]
     path = saved(tmp_path / "spec.json", stored)
     other = spec_of("--schedule", path, "--consumer-property", "group.protocol=consumer")

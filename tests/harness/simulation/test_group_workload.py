@@ -24,9 +24,9 @@ def workload_of(spec: RunSpec) -> list[dict]:
     return complete(spec, config, phases(spec.mode, spec.duration_us, config)).workload
 
 
-def test_about_a_quarter_of_the_kraft_seeds_uses_the_consumer_protocol():
+def test_about_a_third_of_the_kraft_seeds_uses_the_consumer_protocol():
     specs = [generated(seed) for seed in range(200)]
-    assert 35 <= sum("group.protocol" in spec.consumer_properties for spec in specs) <= 65
+    assert 50 <= sum("group.protocol" in spec.consumer_properties for spec in specs) <= 80
     for spec in specs[:40]:
         check_spec(spec, "seed")
     assert not any("group.protocol" in generated(seed, mode="zk").consumer_properties for seed in range(40))

@@ -60,7 +60,7 @@ def test_consumers_with_offsets_in_zookeeper_get_no_lives_of_groups():
 def test_a_cluster_without_faults_serves_all_lives(mode, monkeypatch):
     monkeypatch.setattr(life_workload, "WEIGHTS", dict.fromkeys(life_workload.WEIGHTS, 100))
     monkeypatch.setattr(life_workload, "_LIFE_US", 2_000_000)
-    spec = RunSpec(1, mode=mode, duration_us=10_000_000)
+    spec = RunSpec(3, mode=mode, duration_us=10_000_000)
     config = config_of(spec)
     result = run(replace(complete(spec, config, phases(mode, spec.duration_us, config)), faults=[]))
     assert result.verdict == "valid"

@@ -22,11 +22,11 @@ def workload_of(seed: int = 0, **fields) -> list[dict]:
     return complete(spec, config, phases(spec.mode, spec.duration_us, config)).workload
 
 
-def test_a_fifth_of_the_generated_kraft_clusters_has_transactions():
+def test_a_third_of_the_generated_kraft_clusters_has_transactions():
     def share(**fields) -> int:
         return sum(uses_transactions(RunSpec(seed, **fields)) for seed in range(500))
 
-    assert 80 <= share(draws_cluster=True) <= 120
+    assert 140 <= share(draws_cluster=True) <= 180
     assert share() == share(draws_cluster=True, mode="zk") == share(draws_cluster=True, workload_kind="plain") == 0
     assert share(mode="zk", workload_kind="transactions") == 500
     assert share(workload=[], workload_kind="transactions") == 0

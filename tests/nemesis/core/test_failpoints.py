@@ -9,7 +9,7 @@ from fencepost import model
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS, points_of
 
 _NAME = re.compile(
-    r'"((?:raft|controller|broker|coordinator|transaction|zookeeper|consumer|migration)\.[a-z]+(?:-[a-z]+)*)"'
+    r'"((?:raft|controller|broker|coordinator|transaction|zookeeper|consumer|producer|migration)\.[a-z]+(?:-[a-z]+)*)"'
 )
 #: The packages that only one mode uses.
 _MODE_OF = {

@@ -17,22 +17,18 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault, Trigger
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.interrupted_changes import (
     deaf_follower,
     paused_controller,
     repeated_deletion,
     unanswered_change,
 )
-from fencepost.nemesis.sequences.kraft import FaultSequence
-from fencepost.nemesis.sequences.stale_senders import (
-    dead_broker,
-    dead_leader,
-    late_fencing,
-    left_behind_member,
-    lost_response,
-    replaced_process,
-)
-from fencepost.nemesis.sequences.stale_state import busy_controller, emptied_follower, last_deletion, uncommitted_change
+from fencepost.nemesis.sequences.kraft import HERE, FaultSequence, follower_of
+from fencepost.nemesis.sequences.stale_senders import dead_broker, lost_response, replaced_process
+from fencepost.nemesis.sequences.stale_state import emptied_follower, last_deletion
 
 SECOND_US = 1_000_000
 
@@ -48,6 +44,25 @@ def repeating(sequence: FaultSequence, seed: int, mode: str = "kraft") -> RunSpe
         for fault in sequence(draws, timing, "orders-0", at_us)
     ]
     return replace(spec, faults=faults)
+
+
+def dead_leader(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A follower is briefly down, so the leader proposes a new ISR. The proposal is held, and the leader is killed."""
+    session_us = timing.session_timeout_us
+    asked = Trigger("broker.isr-proposed", rng.between(1, 3), at_us)
+    return [
+        Fault("kill", rng.between(500, session_us), at_us, None, follower_of(partition)),
+        Fault(
+            "hold",
+            session_us * 2 + rng.between(0, session_us * 2),
+            None,
+            asked,
+            HERE,
+            others="controllers",
+            direction="out",
+        ),
+        Fault("kill", rng.between(500, session_us // 2), None, asked, HERE),
+    ]
 
 
 def assert_detected(spec: RunSpec, bug: str, rule: str) -> None:
@@ -75,10 +90,7 @@ def test_a_cluster_without_the_check_is_detected(
 def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     """The first member does not learn of the generation that the second one's join begins."""
     spec = RunSpec(seed=4, shape=Shape(1, 3, 2), duration_us=2 * SECOND_US, steady=True)
-    timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec)))
-    (reset,) = left_behind_member(Stream(1, "story"), timing, "orders-0", 0)
-    assert reset.at_point is not None
-    second_rebalance = replace(reset, at_point=replace(reset.at_point, count=2))
+    second_rebalance = Fault("reset", 0, None, Trigger("coordinator.rebalanced", 2), HERE, others="clients")
     spec = replace(
         spec,
         faults=[second_rebalance.to_data()],
@@ -116,13 +128,10 @@ def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: p
     [
         (replaced_process, 2, "kraft", "LATE-REGISTRATION", "EventuallyUnfenced"),
         (lost_response, 1, "zk", "ZK-LOST-ALTER-PARTITION", "IsrEventuallyConverges"),
-        (late_fencing, 1, "kraft", "KIP-841", "NoFencedBrokerInIsr"),
         (unanswered_change, 4, "zk", "ZK-LOST-NEW-PARTITION", "EventuallyMetadataConverges"),
         (paused_controller, 2, "kraft", "KAFKA-14154", "IsrBoundedTime"),
         (deaf_follower, 10, "kraft", "KAFKA-7164", "LogMatching"),
         (repeated_deletion, 2, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
-        (uncommitted_change, 1, "kraft", "KAFKA-14457", "AcknowledgedMetadataWrite"),
-        (busy_controller, 1, "kraft", "KAFKA-15019", "NoSpuriousFencing"),
         (emptied_follower, 4, "kraft", "KAFKA-15221", "UncleanReplicaExcluded"),
         (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
     ],

@@ -9,7 +9,8 @@ from fencepost.harness.runs.run import run, run_until_broken
 from fencepost.harness.simulation.execution import Execution, fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.sequences.zombies import replaced_controller, replaced_receiver
+from fencepost.nemesis.sequences.zombies import replaced_controller
+from fencepost.nemesis.sequences.zookeeper import deleted_controller
 
 SPEC = RunSpec(seed=0, mode="zk", duration_us=6_000_000)
 TIMING = fault_timing_of(SPEC, config_of(SPEC), Execution(SPEC).phases)
@@ -21,7 +22,7 @@ OPENINGS = [
             seed=seed,
             faults=[
                 fault.to_data()
-                for turn, sequence in enumerate((replaced_controller, replaced_receiver, replaced_controller))
+                for turn, sequence in enumerate((replaced_controller, deleted_controller, replaced_controller))
                 for fault in sequence(Stream(seed, f"turn {turn}"), TIMING, "orders-0", 1_000_000 + turn * _STEP_US)
             ],
         )

@@ -132,6 +132,7 @@ class GroupRebalance:
             self.reset_assignment(shard, group, errors.REBALANCE_IN_PROGRESS)
         group.initial_delay = group.state == EMPTY
         group.state, group.rebalance_began_us = PREPARING_REBALANCE, self._node.now_us
+        self._node.at_point("coordinator.rebalancing")
         if group.initial_delay:
             delay_us = self._config.group_initial_rebalance_delay_us
             group.initial_delay_left_us = max(0, group.rebalance_timeout_us() - delay_us)
@@ -249,6 +250,7 @@ class GroupRebalance:
         """Persist the leader's assignment. The group becomes stable when it is committed."""
         write = self._log.append(shard, [(GroupKey(group.group_id), value)])
         write.then(self._on_assignment_stored, shard, group, value)
+        self._node.at_point("coordinator.assignment-appended")
 
     def _on_assignment_stored(self, error: str | None, shard: GroupPartition, group: Group, value: GroupValue) -> None:
         if group.state != COMPLETING_REBALANCE or group.generation != value.generation:

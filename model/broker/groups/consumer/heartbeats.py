@@ -192,7 +192,9 @@ class ConsumerHeartbeats(ConsumerMembership):
             self.on_removed(shard, group, holder, request.instance_id, "replaced")
         self.hear_from(shard, group, member_id, request.sequence)
         if current._replace(sequence=before.sequence) != before:
-            self.set_rebalance_timer(shard, group, member_id, current.state == UNREVOKED)
+            is_revoking = current.state == UNREVOKED
+            self.set_rebalance_timer(shard, group, member_id, is_revoking)
+            self._node.at_point("coordinator.rebalancing" if is_revoking else "coordinator.assignment-appended")
         if change.records:
             self.observe_group(shard, group, why, member_id)
         if group.metadata.epoch != group_epoch:

@@ -1,0 +1,46 @@
+"""Let a generated workload fall quiet, so that nothing repairs what the last faults have left.
+
+A member that joins or leaves starts a new rebalance, and a new producer ends the open transaction of its id. Both hide
+a coordinator that is stuck. So from some time on, the clients only write, read and commit, until the service tests.
+"""
+
+from operator import itemgetter
+from typing import Any
+
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import Operations, membership, services_us
+from fencepost.model.configuration.modelled import ClientConfig
+from fencepost.model.kernel.randomness import Stream
+
+_STEADY = ("produce", "poll", "commit-offsets", "fetch-offsets", "list-offsets")
+#: With one of these fields, an operation changes a group or a producer, or overwrites offsets.
+_DISTURBING = ("restart", "busy_us", "second_consumer", "offsets", "protocol")
+
+
+def falling_quiet(
+    operations: Operations, rng: Stream, quiet_us: int, client: ClientConfig, times: Phases
+) -> Operations:
+    """Return the workload with only half of its steady load from `quiet_us` on, sorted by time.
+
+    Members that would leave their group after max.poll.interval.ms poll often enough to stay.
+    """
+    kept = [
+        operation
+        for operation in operations
+        if operation["at_us"] < quiet_us
+        or operation.get("quiet") == "service"
+        or operation.get("retry")
+        or (_is_steady(operation) and rng.chance(1, 2))
+    ]
+    polls = {one["client"]: one for one in operations if one["f"] == "poll" and _is_steady(one)}
+    interval_us = max(client.max_poll_interval_us // 2, client.heartbeat_interval_us)
+    for last in polls.values():
+        poll = {name: value for name, value in last.items() if name not in ("quiet", "pause_us")}
+        for at_us in range(quiet_us + rng.below(interval_us), services_us(times), interval_us):
+            kept.append({**poll, "at_us": at_us, **({"quiet": "load"} if at_us >= times.heal_us else {})})
+    return sorted(kept, key=itemgetter("at_us"))
+
+
+def _is_steady(operation: dict[str, Any]) -> bool:
+    is_own = operation["f"] != "poll" or membership(operation["client"]).items() <= operation.items()
+    return operation["f"] in _STEADY and is_own and operation.keys().isdisjoint(_DISTURBING)

@@ -1,0 +1,83 @@
+"""The steps of general episodes. They know leaders, followers, messages, fsyncs and timeouts, and no particular bug.
+
+A step that is not the first of its episode waits for an event after the fault before it, so faults form causal chains.
+"""
+
+from fencepost.nemesis.generators.steps.changes import change_again, interrupt, miss, request
+from fencepost.nemesis.generators.steps.choices import CRASH, DISCONNECT, LAG, OTHER, REQUEST, SILENCE, hold_message
+from fencepost.nemesis.generators.steps.failures import (
+    crash_at_write,
+    disturb,
+    fail_write,
+    follow_up,
+    hinder,
+    hit_again,
+    lag,
+    react,
+    remove_follower,
+    restart,
+    stop_all,
+    timed_fault,
+)
+from fencepost.nemesis.generators.steps.interruptions import (
+    disconnect_in_step,
+    interrupt_load,
+    interrupt_step,
+    pause_in_step,
+    stretch,
+)
+from fencepost.nemesis.generators.steps.leaders import (
+    contest,
+    cut_controller,
+    cut_followers,
+    cut_upstream,
+    depose,
+    hand_over,
+    impair_leader,
+    move_back,
+    reconnect_clients,
+)
+from fencepost.nemesis.generators.steps.messages import hold_request, hold_until_step, overtake_request
+
+__all__ = [
+    "CRASH",
+    "DISCONNECT",
+    "LAG",
+    "OTHER",
+    "REQUEST",
+    "SILENCE",
+    "change_again",
+    "contest",
+    "crash_at_write",
+    "cut_controller",
+    "cut_followers",
+    "cut_upstream",
+    "depose",
+    "disconnect_in_step",
+    "disturb",
+    "fail_write",
+    "follow_up",
+    "hand_over",
+    "hinder",
+    "hit_again",
+    "hold_message",
+    "hold_request",
+    "hold_until_step",
+    "impair_leader",
+    "interrupt",
+    "interrupt_load",
+    "interrupt_step",
+    "lag",
+    "miss",
+    "move_back",
+    "overtake_request",
+    "pause_in_step",
+    "react",
+    "reconnect_clients",
+    "remove_follower",
+    "request",
+    "restart",
+    "stop_all",
+    "stretch",
+    "timed_fault",
+]
