@@ -6,9 +6,11 @@ from typing import Any
 
 from fencepost.harness.analysis.skips import reason_class
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.plurals import count
+
+_TRANSACTIONS = {OK: "transactions_committed", FAIL: "transactions_aborted", INFO: "transactions_indeterminate"}
 
 
 @dataclass(slots=True)
@@ -18,6 +20,7 @@ class Coverage:
     observations: by the name of the protocol event (see `fencepost.histories.vocabulary`).
     skips: skipped faults by kind and reason, such as "kill: the node is down already".
     migrations: by final state, such as "finalised" or "rolled back (roll-back)".
+    checked: the acknowledged records and offset commits of Fencepost's own clients, and their transactions by result.
     """
 
     faults: dict[str, int] = field(default_factory=dict)
@@ -29,10 +32,11 @@ class Coverage:
     errors: dict[str, int] = field(default_factory=dict)
     observations: dict[str, int] = field(default_factory=dict)
     migrations: dict[str, int] = field(default_factory=dict)
+    checked: dict[str, int] = field(default_factory=dict)
 
     def add(self, other: "Coverage") -> None:
         """Add another run's counts."""
-        for counts in ("faults", "operations", "errors", "observations", "skips", "migrations"):
+        for counts in ("faults", "operations", "errors", "observations", "skips", "migrations", "checked"):
             for name, number in getattr(other, counts).items():
                 _count(getattr(self, counts), name, number)
         self.fail_overs += other.fail_overs
@@ -51,6 +55,7 @@ class Coverage:
             "operations": dict(sorted(self.operations.items())),
             "errors": dict(sorted(self.errors.items())),
             "observations": dict(sorted(self.observations.items())),
+            "checked": dict(sorted(self.checked.items())),
             **({"migrations": dict(sorted(self.migrations.items()))} if self.migrations else {}),
         }
 
@@ -116,10 +121,31 @@ def coverage(events: Iterable[Event]) -> Coverage:
                 seen[event.key] = event
         elif event.process is not None and event.type != INVOKE:
             _count(reached.operations, f"{event.f} {event.type}")
+            _count_checked(reached.checked, event)
     reached.isr_changes += reached.observations.get(ev.IsrChanged.F, 0)
     reached.leader_changes += reached.observations.get(ev.LeaderStart.F, 0)
     reached.fail_overs = max(0, reached.observations.get(ev.ControllerClaimed.F, len(elections)) - 1)
     return reached
+
+
+def _count_checked(checked: dict[str, int], completion: Event) -> None:
+    if isinstance(completion, ev.Txn):
+        _count(checked, _TRANSACTIONS[completion.type])
+        _count(checked, "records", len(completion.sends) if completion.type == OK else 0)
+    elif completion.type == OK and isinstance(completion, ev.Produce) and completion.acks:
+        _count(checked, "records", len(completion.records))
+    elif completion.type == OK and isinstance(completion, ev.CommitOffsets):
+        _count(checked, "offset_commits")
+
+
+def checked_words(checked: Mapping[str, int]) -> str:
+    """Format `Coverage.checked`: "412 records, 30 offset commits, 9 transactions (7 committed, 2 aborted)"."""
+    words = [count(checked.get("records", 0), "record"), count(checked.get("offset_commits", 0), "offset commit")]
+    ends = {name.removeprefix("transactions_"): checked.get(name, 0) for name in _TRANSACTIONS.values()}
+    if total := sum(ends.values()):
+        shown = [f"{number:,} {end}" for end, number in ends.items() if number or end != "indeterminate"]
+        words.append(f"{count(total, 'transaction')} ({', '.join(shown)})")
+    return ", ".join(words)
 
 
 def _end_of_migration(end: ev.QuietEnd, operator: Mapping[str, Any], faults: Iterable[str]) -> str:

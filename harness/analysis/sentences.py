@@ -205,6 +205,12 @@ def _observation(event: Event, who: str, past: Past) -> str:
     return template.format_map(texts) + (f": {event.error}" if event.error else "")
 
 
+def without_needless_topic_ids(message: str) -> str:
+    """Remove the topics' ids from a violation's message, unless it is about two topics of one name."""
+    topics = set(re.findall(r"([\w.-]+)@([0-9a-f]{16})", message))
+    return without_topic_ids(message) if len(dict(topics)) == len(topics) else message
+
+
 def without_topic_ids(text: str) -> str:
     """Remove the random part of topic ids, so that `orders@1f...-0` becomes `orders-0`."""
     return re.sub("@[0-9a-f]{16}", "", text)

@@ -10,7 +10,8 @@ from fencepost.harness.application.generated_faults import application_kinds, ge
 from fencepost.harness.application.plan import Plan, Run
 from fencepost.harness.application.scenarios import COMMITTING, SCENARIOS, Occurrence, Schedule
 from fencepost.harness.application.series import Reference, has_only_missed, lack, run_aimed
-from fencepost.harness.application.verdict import ApplicationResult, without_checker, without_records
+from fencepost.harness.application.summary import TOTALS, without_checker
+from fencepost.harness.application.verdict import ApplicationResult, without_records
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
@@ -128,7 +129,7 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
 def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
     data, about = result.data, result.data["application"]
     reasons = [without_checker(gap) for gap in result.run.evidence.reasons]
-    extra = {name: about[name] for name in ("checked", "not_checked", "acknowledged", "faults", "refusals")}
+    extra = {name: about[name] for name in ("checked", "not_checked", "faults", "refusals", *TOTALS)}
     return SeedOutcome(
         run.seed,
         result.verdict,

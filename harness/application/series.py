@@ -96,7 +96,10 @@ def lack(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = Tr
 
 @dataclass(slots=True)
 class Series:
-    """Performs and stores runs one after another. on_accepted: is called when a run has accepted its arguments."""
+    """Performs and stores runs one after another. on_accepted: is called when a run has accepted its arguments.
+
+    is_quiet: the application's output is not passed on, and the runs are named only in the progress line.
+    """
 
     plan: Plan
     seed: int
@@ -147,7 +150,7 @@ class Series:
                 continue
             with self._timed(schedule.name, title if schedules[1:] or self.reference.profile else None) as (one, watch):
                 run = self.reference.run_of(self.plan, schedule, self.seed, turn=self.seed)
-                one.run, one.result = run_aimed(self.plan, run, watch)
+                one.run, one.result = run_aimed(self.plan, run._replace(is_quiet=self.is_quiet), watch)
                 watch.begin("storing the run")
                 self.plan.store(one.result, schedule.name)
             outcomes.append(one)
@@ -178,11 +181,11 @@ class Series:
 
         def announce() -> None:
             self.on_accepted()
-            if title is not None:
+            if title is not None and not self.is_quiet:
                 say(f"fencepost: {title}", err=True)
 
         outcome, began = Outcome(name, None), time.monotonic()
-        with Progress(on_start=announce) as watch:
+        with Progress(on_start=announce, title=title if self.is_quiet else None) as watch:
             yield outcome, watch
         assert outcome.result is not None
         outcome.seconds, profile = time.monotonic() - began, profile_of(outcome.result)

@@ -8,10 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.application.rules import VERIFIED
-from fencepost.checkers.kafka.client_library.checker import ClientLibrary
-from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
+from fencepost.harness.application import summary
 from fencepost.harness.application.course import Course, Outputs, final_header
 from fencepost.harness.application.missed_faults import missed_faults
 from fencepost.harness.application.records import disagreement, keys_of, outputs_of
@@ -20,22 +18,18 @@ from fencepost.harness.runs.run import RunResult, finish, report
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.terminal import output
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.plurals import count
 from fencepost.histories.store import RECORDING, RunWriter
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppProduce
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppEndTransaction, AppProduce
 
 #: The fields of a violation that hold the application's own text.
 _PRIVATE = ("keys", "output")
-#: How many of the lines that the application printed last are shown again.
-_OUTPUT_LINES = 5
-#: A run has one of these.
-_OWN_CHECKERS = (Application.name, ClientLibrary.name)
 
 
 @dataclass(slots=True)
@@ -92,8 +86,7 @@ class ApplicationResult:
 
     def shown_violations(self) -> list[dict[str, Any]]:
         """Return the violations without the steps of the cluster, where the message has the application's cause."""
-        hidden: dict[str, Any] = {"steps": [], "because": []}
-        return [one | hidden if one["checker"] == Application.name else one for one in self.data["violations"]]
+        return summary.shown_violations(self.data)
 
     def store(self, store: Path, name: str, with_records: bool) -> None:
         """Store the run with its report. `data` then has `run_directory`, or says in `unstored` why not.
@@ -125,61 +118,19 @@ class ApplicationResult:
 
     def details(self) -> list[str]:
         """Return the keys of the records that the violations are about, and the end of the commands' output."""
-        return [f"{label}: {line}" for label, lines in self._details() for line in lines]
+        return summary.details(self.data)
 
-    def _details(self) -> list[tuple[str, list[str]]]:
-        violations, about = self.data["violations"], self.data["application"]
-        with_keys = [one for one in violations if one.get("keys")][: output.MAX_SHOWN]
-        return [
-            ("keys", [f"{one['rule']}: " * (len(violations) > 1) + ", ".join(one["keys"]) for one in with_keys]),
-            ("verify", [line for one in violations for line in one.get("output", ())]),
-            ("output", about["output"][-_OUTPUT_LINES:] if violations or about["failures"] else []),
-        ]
-
-    def print(self, page: Printer, verbose: bool = False) -> None:
-        """Print the verdict, what was checked, and where the run is stored."""
-        data, about = self.data, self.data["application"]
-        violations = data["violations"] if verbose else self.shown_violations()
-        # A scenario's own gap says more than that of its faults.
-        gaps = [
-            without_checker(gap)
-            for gap in data["evidence"]["gaps"]
-            if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))
-        ]
-        # All other gaps follow from that.
-        gaps = [about["unsupported"]] if about["unsupported"] else gaps
-        checkers = [one for one in data["checkers"] if one["checker"] not in _OWN_CHECKERS]
-        shown = {"violations": violations, "evidence": {**data["evidence"], "gaps": gaps}, "checkers": checkers}
-        output.print_verdict(page, data | shown, verbose)
-        for label, lines in self._details():
-            page.listed(label, lines, 2)
-        said = {line for line in about["refusals"] if any(line.partition(": ")[2] in gap for gap in gaps)}
-        page.listed("note", [note for note in about["notes"] if note not in said], 2)
-        page.listed("checked", ["; ".join(about["checked"]) or "nothing"], 2)
-        restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
-        page.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], 2)
-        page.listed("not checked", ["; ".join(about["not_checked"])] if about["not_checked"] else [], 2)
-        batches, commits = count(about["unacknowledged_batches"], "batch"), count(about["commits"], "offset commit")
-        page.listed(
-            "records", [f"{about['acknowledged']:,} acknowledged, {batches} without acknowledgement, {commits}"], 2
-        )
-        if data["run_directory"] is not None:
-            holds = " (holds the application's records; --no-records leaves them out)" if about["has_records"] else ""
-            page.listed("stored", [data["run_directory"] + holds], 2)
-            output.print_replay_lines(page, data["replay"], bool(violations))
-            output.print_report_line(page, data["run_directory"])
+    def add_rows(self, screen: Screen) -> None:
+        """Add the verdict and what was checked."""
+        summary.add_result(screen, self.data)
 
     def words(self) -> str:
-        """Return what `print` prints."""
+        """Return the verdict, what was checked, and where the run is stored."""
         text = io.StringIO()
-        self.print(Printer(text))
+        self.add_rows(screen := Screen(Printer(text)))
+        summary.add_stored(screen, self.data)
+        screen.show()
         return text.getvalue()
-
-
-def without_checker(gap: str) -> str:
-    """Return a gap without the name of the checker, if that is the one for the user's code."""
-    checker, _, words = gap.partition(": ")
-    return words if checker in _OWN_CHECKERS else gap
 
 
 def without_records(violation: dict[str, Any]) -> dict[str, Any]:
@@ -198,7 +149,7 @@ def check_application(
     with infrequent_gc():
         run = finish(make, final_header(execution, course, [*course.gaps, *limits, *fault_gaps]), events, watch=watch)
         data = report(run)
-    own = next(result for result in run.results if result.checker in _OWN_CHECKERS)
+    own = next(result for result in run.results if result.checker in summary.OWN_CHECKERS)
     records = {one.message: one.records for one in own.violations}
     for violation in data["violations"]:
         violation["keys"] = keys_of(execution, course, records.get(violation["message"], ()))
@@ -207,9 +158,12 @@ def check_application(
     answers = [
         event
         for event in events[course.first_event : course.last_event]
-        if event.type != INVOKE and isinstance(event, AppProduce | AppCommit) and event.client_id != OWN_CLIENT_ID
+        if event.type != INVOKE
+        and isinstance(event, AppProduce | AppCommit | AppEndTransaction)
+        and event.client_id != OWN_CLIENT_ID
     ]
     produces = [event for event in answers if isinstance(event, AppProduce)]
+    ends = [event.commit for event in answers if isinstance(event, AppEndTransaction) and event.type == OK]
     about = {
         "pipelines": course.pipelines,
         "allow": course.allow,
@@ -232,6 +186,8 @@ def check_application(
         "acknowledged": sum(event.count_ for event in produces if event.type == OK),
         "unacknowledged_batches": sum(event.type != OK for event in produces),
         "commits": sum(isinstance(event, AppCommit) and event.type == OK for event in answers),
+        "transactions_committed": ends.count(True),
+        "transactions_aborted": ends.count(False),
         "requests": execution.gateway.requests.total(),
         "requests_used": sorted(course.used_apis),
         "faults_from_us": course.faults_from_us,

@@ -3,7 +3,7 @@
 import contextlib
 import os
 import sys
-from typing import NoReturn
+from typing import NamedTuple, NoReturn
 
 import click
 
@@ -33,11 +33,49 @@ from fencepost.histories.errors import (
 )
 
 
-class _InOrder(click.Group):
-    """Lists the commands in the order in which they were added, which is the order a new user needs them in."""
+class _Goal(NamedTuple):
+    """What a user wants, the commands for it, and the arguments of some examples."""
+
+    title: str
+    commands: tuple[click.Command, ...]
+    examples: tuple[str, ...]
+
+
+_GOALS = (
+    _Goal(
+        "Test my application or client",
+        (exec_command, client, cluster),
+        ("exec --topic orders:3 --schedule all -- python app.py", "client aiokafka --virtual-time"),
+    ),
+    _Goal("Assess my cluster", (advise, real, compare), ("advise --server-properties server.properties",)),
+    _Goal(
+        "Search for protocol bugs",
+        (campaign, run, soak, bugs, faults, conform),
+        ("campaign --bug KAFKA-1211 --until-failure",),
+    ),
+    _Goal("Check a history", (check, convert), ("check history.edn --model cas-register --initial 0",)),
+    _Goal("Understand a failure", (report, debug, replay, shrink, serve), ("debug store/kraft-7",)),
+)
+
+
+class _ByGoal(click.Group):
+    """Lists the commands by what the user wants."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(self.commands)
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        for goal in _GOALS:
+            with formatter.section(goal.title):
+                rows = [(f"{one.name:<8}", one.get_short_help_str(formatter.width)) for one in goal.commands]
+                formatter.write_dl(rows)
+                for example in goal.examples:
+                    formatter.write(f"  $ fencepost {example}\n")
+
+    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        formatter.write_paragraph()
+        formatter.write_text("COMMAND --help lists its options. --version shows the version.")
+        formatter.write_text("Exit codes: 0 valid, 1 invalid, 2 unknown, 254 bad arguments, 255 crash.")
 
 
 def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -> None:
@@ -52,7 +90,7 @@ def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -
 
 
 @click.group(
-    cls=_InOrder,
+    cls=_ByGoal,
     invoke_without_command=True,
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
 )
@@ -66,24 +104,14 @@ def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -
 )
 @click.pass_context
 def cli(context: click.Context) -> None:
-    """Test Kafka by fault injection: simulate a cluster, inject faults, and check the
-    recorded history.
-
-    \b
-    fencepost campaign --seeds 24       24 runs, in parallel
-    fencepost run --seed 7              one run
-    fencepost replay store/kraft-7      the same run again, event by event
-
-    Exit codes: 0 valid, 1 invalid, 2 unknown, 254 bad arguments, 255 crash.
-    """
+    """Test Kafka and its applications by fault injection."""
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
 
 
-_TESTING = (campaign, run, exec_command, client, cluster, real, conform, advise)
-_ON_STORED_RUNS = (report, replay, debug, shrink, check, convert)
-for command in (*_TESTING, *_ON_STORED_RUNS, compare, faults, bugs, soak, serve):
-    cli.add_command(command)
+for goal in _GOALS:
+    for command in goal.commands:
+        cli.add_command(command)
 real.add_command(kafka)
 
 

@@ -221,7 +221,7 @@ STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Report expected losse
 STORE = Option("--store", PATH, "Directory for stored runs.", default=DEFAULT_STORE)
 #: The command must call `remove_junit` once it has accepted all arguments.
 JUNIT = Option("--junit", PATH, "Also write the verdicts as JUnit XML.", metavar="FILE", callback=_checked_junit)
-VERBOSE = Option("--verbose", FLAG, "Print every violation, expected loss and skipped fault, and the digest.")
+VERBOSE = Option("--verbose", FLAG, "Print every step, violation, expected loss, generated setting and skipped fault.")
 JSON = Option("--json as_json", FLAG, "Print JSON instead of text.")
 VERDICT = (STRICT, STORE, JUNIT, VERBOSE, JSON)
 

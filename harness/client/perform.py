@@ -12,7 +12,8 @@ from fencepost.harness.application.feed import Feeder
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Feed, Plan, Run
 from fencepost.harness.application.series import NO_FAULTS
-from fencepost.harness.application.verdict import ApplicationResult, without_checker
+from fencepost.harness.application.summary import without_checker
+from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.client.evidence import Evidence
@@ -22,7 +23,7 @@ from fencepost.harness.client.table import Table, outcomes_of
 from fencepost.harness.client.transcript import Transcript
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.text.printer import Printer
+from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.durations import duration
 
 #: The arguments of `LiveCluster` that a driver needs. Only a pipeline's topics get hashes of their values, so the
@@ -51,10 +52,9 @@ class ClientPlan(Plan):
 class ClientResult(ApplicationResult):
     """`data` also has the library and its guarantees, and each violation the requests that led to it."""
 
-    def print(self, page: Printer, verbose: bool = False) -> None:
-        ApplicationResult.print(self, page, verbose)
-        page.line()
-        Table([self.data["extra"]]).print(page)
+    def add_rows(self, screen: Screen) -> None:
+        ApplicationResult.add_rows(self, screen)
+        Table([self.data["extra"]]).add_rows(screen)
 
 
 def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:

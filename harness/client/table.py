@@ -1,17 +1,20 @@
 """The table of guarantees, over one run or a campaign."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
 from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.harness.runs.run import RunResult
-from fencepost.harness.text.printer import Printer
+from fencepost.harness.terminal.screen import ALWAYS, USEFUL, Screen
 from fencepost.histories.plurals import count
 
 HELD, VIOLATED, NOT_CHECKED, NOT_APPLICABLE = "held", "violated", "not-checked", "not-applicable"
 _STYLES = {HELD: "green", VIOLATED: "bold red", NOT_CHECKED: "yellow", NOT_APPLICABLE: "dim"}
+#: More guarantees of a role that were not checked are only counted.
+_MOST_NAMED = 1
 
 
 def outcomes_of(run: RunResult) -> dict[str, Any]:
@@ -66,15 +69,29 @@ class Table:
         """Return the fields of `--json`."""
         return {"library": self._library, "guarantees": [row._asdict() for row in self.rows]}
 
-    def print(self, page: Printer) -> None:
-        """Print the library, a line for each guarantee below its role, and why some do not apply."""
+    def add_rows(self, screen: Screen) -> None:
+        """Add the library, a line for each role, and why some guarantees do not apply. With --verbose, add all."""
+        has_failed = any(row.violated for row in self.rows)
         if self._library is not None:
-            page.line((f"{self._library['name']} {self._library['version']}", "bold"))
+            screen.listed("library", [f"{self._library['name']} {self._library['version']}"], USEFUL + 0.95)
         titles, rules = (max(len(getattr(row, name)) for row in self.rows) for name in ("guarantee", "rule"))
-        for place, row in enumerate(self.rows):
-            if not place or row.role != self.rows[place - 1].role:
-                page.line(f"  {row.role}")
-            page.line(f"    {row.guarantee:<{titles}}  {row.rule:<{rules}}  ", (row.words, _STYLES[row.result]), hang=6)
-        reasons = dict.fromkeys(row.reason for row in self.rows if row.reason)
-        page.listed("not applicable", ["; ".join(reasons)] if reasons else [], 2)
-        page.line()
+        for role, group in groupby(self.rows, lambda row: row.role):
+            rows = list(group)
+            screen.listed(role, [_role_words(rows)], USEFUL + 0.95 if has_failed else ALWAYS)
+            for row in rows if screen.verbose else ():
+                about = f"    {row.guarantee:<{titles}}  {row.rule:<{rules}}  "
+                screen.heading(about, (row.words, _STYLES[row.result]), hang=6)
+        if reasons := dict.fromkeys(row.reason for row in self.rows if row.reason):
+            screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], USEFUL + 0.7)
+
+
+def _role_words(rows: Sequence[Row]) -> str:
+    """Return "4 of 6 guarantees held; not checked: SendOrder; 1 not applicable"."""
+    results = [row.result for row in rows]
+    words = [f"{results.count(HELD)} of {len(rows)} guarantees held"]
+    words += [f"{row.rule} {row.words}" for row in rows if row.violated]
+    if unchecked := [row.rule for row in rows if row.result == NOT_CHECKED]:
+        words.append(f"not checked: {', '.join(unchecked) if len(unchecked) <= _MOST_NAMED else len(unchecked)}")
+    if NOT_APPLICABLE in results:
+        words.append(f"{results.count(NOT_APPLICABLE)} not applicable")
+    return "; ".join(words)

@@ -80,7 +80,7 @@ def read_real_run(run_directory: Path) -> RealRun:
     if {"workload", "consumer_properties"} & header.keys():
         raise InputError(
             f"{run_directory}: its clients were librdkafka's, and the model's follow Java's; give a run "
-            "without --workload, --consumer-property and --scenario"
+            "without --workload, --consumer-property and --flaw"
         )
     heal = next((event for event in history.events if isinstance(event, ev.Heal)), None)
     if heal is None or not history.finished or not is_recovery_checked(header):

@@ -12,8 +12,9 @@ from fencepost.harness.debugger.positions import Position, Positions, has_words
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.views import print_messages
 from fencepost.harness.debugger.what_if import WhatIfResult
-from fencepost.harness.terminal.output import print_explanation
 from fencepost.harness.terminal.replay_output import plain
+from fencepost.harness.terminal.screen import Screen
+from fencepost.harness.terminal.violations import add_explanation
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import NodeNames
 from fencepost.histories import vocabulary as ev
@@ -44,7 +45,8 @@ class Answers:
         """
         if violation is not None:
             self._printer.line((f"  {violation['rule']}  ", "bold red"), violation["message"], hang=4)
-            print_explanation(self._printer, violation)
+            add_explanation(screen := Screen(self._printer, verbose=True), violation)
+            screen.show()
             if isinstance(at, Event) and at.type == FAULT:
                 return  # the end of the run only marks the deadline
             self._printer.line(("  step by step, latest first", "bold"))

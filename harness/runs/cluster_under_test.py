@@ -59,7 +59,7 @@ class ClusterUnderTest:
     def to_data(self) -> dict[str, Any]:
         return {**asdict(self), "settings": [setting._asdict() for setting in self.settings]}
 
-    def lines(self) -> list[str]:
+    def lines(self, with_generated: bool = True) -> list[str]:
         """Return the description, with one line for each source of settings."""
         cluster = f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
         members = [f"{name} ({', '.join(map(str, nodes))})" for name, nodes in self.racks.items()]
@@ -73,7 +73,7 @@ class ClusterUnderTest:
             scale = f" (the run divides clients' times by {SHORTENED_BY})" if has_client_times else ""
             return [
                 f"{cluster}, {replicas}, min.insync.replicas={min_isr}",
-                *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}{scale}"] if self.drawn else []),
+                *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}{scale}"] if self.drawn and with_generated else []),
                 *racks,
             ]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""

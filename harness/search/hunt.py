@@ -33,6 +33,7 @@ class Hunted:
     runs: the number of seeds up to the one that found the bug. cpu_seconds: the workers' time for these runs.
     interrupted: Ctrl-C ended the search or the shrinking. unstored: which files could not be stored and why.
     searches: the runs needed from each first seed, or None if not found. All other fields describe the median search.
+    run_directory: of the shrunk failure, or else of the one that was found, if it is stored.
     """
 
     bug: KnownBug
@@ -44,6 +45,7 @@ class Hunted:
     interrupted: bool = False
     unstored: tuple[str, ...] = ()
     searches: tuple[int | None, ...] = ()
+    run_directory: str | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the object that `--json` prints."""
@@ -57,6 +59,7 @@ class Hunted:
             "interrupted": self.interrupted,
             "unstored": list(self.unstored),
             "searches": list(self.searches),
+            "run_directory": self.run_directory,
             "needs": list(self.bug.needs),
             "shrunk": None if self.shrunk is None else self.shrunk.to_data(),
         }
@@ -132,7 +135,9 @@ def _hunted(
         shrunk = shrink_failures(campaign, left_seconds, shrinking, campaign.config.jobs).get(rule)
         interrupted = shrunk is None or shrunk.interrupted
     unstored = [*campaign.unstored, *([shrunk.unstored] if shrunk is not None and shrunk.unstored else [])]
-    return Hunted(bug, mode, runs, cpu_seconds, rule, shrunk, interrupted, tuple(unstored))
+    stored = (shrunk and shrunk.result.run_directory) or campaign.found()[0].run_directory
+    directory = None if stored is None else str(stored)
+    return Hunted(bug, mode, runs, cpu_seconds, rule, shrunk, interrupted, tuple(unstored), run_directory=directory)
 
 
 def medians(hunted: Sequence[Hunted]) -> dict[str, float | None] | None:

@@ -49,6 +49,12 @@ def skipped_checks(unchecked: Iterable[Mapping[str, Any]]) -> list[str]:
     return [f"{count(rules.total(), 'check')} of {names[why]}: {why}" for why, rules in by_reason.items()]
 
 
+def expected_losses_words(reasons: Mapping[str, int]) -> list[str]:
+    """Return one line for all reasons, or none: "3 expected losses: 2 last-replica-standing, 1 unclean-election"."""
+    each = [f"{number:,} {reason}" if len(reasons) > 1 else reason for reason, number in reasons.items()]
+    return [f"{count(sum(reasons.values()), 'expected loss')}: {', '.join(each)}"] if each else []
+
+
 def expected_losses(reasons: Iterable[str]) -> list[str]:
     """Return a line for each reason, given once for each loss: "2 expected losses: last-replica-standing"."""
     return [f"{count(number, 'expected loss')}: {reason}" for reason, number in Counter(reasons).items()]

@@ -8,13 +8,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.harness.analysis.coverage import checked_words
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
-from fencepost.harness.terminal.notes import expected_losses, notes_of, skipped_checks
+from fencepost.harness.terminal.notes import expected_losses_words, notes_of, skipped_checks
+from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
+from fencepost.harness.terminal.violations import add_explanation, add_message, rules
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import joined
-from fencepost.histories.durations import duration, seconds
+from fencepost.histories.durations import duration
 from fencepost.histories.plurals import count
 from fencepost.histories.store import REPORT
 from fencepost.histories.streamed_json import json_chunks
@@ -49,50 +52,91 @@ def debug_line(replay: str) -> str:
     return replay.replace("fencepost replay", "fencepost debug", 1)
 
 
-def print_run(result: "RunResult", data: dict[str, Any], verbose: bool = False) -> None:
-    """Print the verdict of a run with its cause, then the details."""
-    print_run_verdict(data, verbose)
-    print_run_details(result, data, verbose)
+def print_run(
+    result: "RunResult",
+    data: dict[str, Any],
+    verbose: bool = False,
+    cluster: "ClusterUnderTest | None" = None,
+    warnings: Iterable[str] = (),
+) -> None:
+    """Print the verdict of a run with its cause, what was checked, and the commands that show more.
+
+    warnings: about the user's settings that had no effect.
+    """
+    screen, verdict = Screen(verbose=verbose), data["verdict"]
+    add_verdict(screen, data)
+    add_caveats(screen, verdict, "warning", warnings, "yellow")
+    add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
+    with screen.verbose_if(verdict == "invalid"):
+        _add_run(screen, result, data)
+        if cluster is not None:
+            add_cluster(screen, cluster)
+        _add_run_details(screen, result, data)
+    add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))
+    screen.show(verdict)
 
 
-def print_run_verdict(data: dict[str, Any], verbose: bool, caveats: Iterable[str] = ()) -> None:
-    """Print the verdict, the violations, the user's settings that had no effect, and the commands that show more."""
-    page = Printer()
-    print_verdict(page, data, verbose)
-    print_caveats(page, caveats)
-    stored = data["run_directory"] is not None
-    page.listed("stored", [data["run_directory"]] if stored else [], 2)
-    print_replay_lines(page, data["replay"], stored and bool(data["violations"]))
-    print_report_line(page, data["run_directory"])
-    page.line()
-
-
-def print_caveats(page: Printer, caveats: Iterable[str]) -> None:
-    """Print, below a verdict, which of the user's settings it does not cover."""
-    page.listed("warning", caveats, 2, "yellow")
-
-
-def print_run_details(result: "RunResult", data: dict[str, Any], verbose: bool) -> None:
-    """Print the size of the run, its coverage, its downtime, and the faults that were skipped."""
-    page = Printer()
+def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any]) -> None:
+    """Add what was checked, and the size of the run."""
     spec, coverage = result.spec, data["coverage"]
-    times = f"{duration(spec.duration_us)} of faults, {duration(result.end_us)} in all"
-    print_detail(
-        page, "run", [f"{spec.mode}, seed {spec.seed}, {spec.nodes}; {times}; {count(data['events'], 'event')}"]
-    )
-    covered = [f"{count(sum(coverage['faults'].values()), 'fault')} ({', '.join(coverage['faults']) or 'none'})"]
-    if spec.mode != ENSEMBLE:
+    operations = count(sum(coverage["operations"].values()), "operation")
+    screen.listed("checked", [operations if spec.mode == ENSEMBLE else checked_words(coverage["checked"])])
+    faults = f"{count(sum(coverage['faults'].values()), 'fault')} in {duration(spec.duration_us)}"
+    screen.listed("run", [f"{spec.mode}, seed {spec.seed}, {spec.nodes}; {faults}"], USEFUL + 0.5)
+
+
+def _add_run_details(screen: Screen, result: "RunResult", data: dict[str, Any]) -> None:
+    """Add the coverage of a run, its downtime, and the faults that were skipped."""
+    coverage = data["coverage"]
+    screen.listed("migration", coverage.get("migrations", ()), IMPORTANT)
+    for label, lines in data.get("figures", {}).items():
+        screen.listed(label, lines, USEFUL)
+    add_downtime(screen, data["away"], data["judged"]["times_divided_by"])
+    screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], DETAIL)
+    covered = [f"{count(data['events'], 'event')} in {duration(result.end_us)}"]
+    if result.spec.mode != ENSEMBLE:
         covered.append(count(coverage["controller_fail_overs"], "controller failover"))
         covered.append(count(coverage["isr_changes"], "ISR change"))
-    print_detail(page, "coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])])
-    print_detail(page, "migration", coverage.get("migrations", ()))
-    for label, lines in data.get("figures", {}).items():
-        print_detail(page, label, lines)
-    print_detail(page, "downtime", outage_lines(data["away"], verbose, data["judged"]["times_divided_by"]))
-    print_detail(page, "fenced", shortened(data["fenced"], "request", verbose))
-    print_detail(page, "skipped", shortened([skip_line(skip) for skip in data["skipped"]], "fault", verbose))
-    if verbose:
-        print_detail(page, "digest", [data["digest"]])
+    screen.listed("coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])], VERBOSE)
+    screen.listed("fenced", shortened(data["fenced"], "request", screen.verbose), USEFUL + 0.3)
+    # They may be the reason for UNKNOWN.
+    skipped = shortened([skip_line(skip) for skip in data["skipped"]], "fault", screen.verbose)
+    screen.listed("skipped", skipped, USEFUL + 0.7 if data["verdict"] == "unknown" else VERBOSE)
+    screen.listed("digest", [data["digest"]], VERBOSE)
+
+
+def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
+    """Add the release and the nodes, then the user's settings; with --verbose, the generated ones too."""
+    first, *settings = cluster.lines(with_generated=screen.verbose)
+    row = screen.listed("config", [first], USEFUL + 0.4)
+    screen.listed("config", settings, USEFUL, below=row)
+
+
+def add_downtime(screen: Screen, away: dict[str, Any], times_divided_by: int) -> None:
+    """Add the longest outage; with --verbose, the figures and the longest outage of every service."""
+    lines = outage_lines(away, screen.verbose, times_divided_by)
+    screen.listed("downtime", lines[:1], VERBOSE)
+    screen.listed("downtime", lines[1:], USEFUL + 0.2)
+
+
+def add_caveats(screen: Screen, verdict: str, label: str, lines: Iterable[str], style: str = "") -> None:
+    """Add lines that qualify a verdict. Beside a violation, they are shown only if there is room."""
+    if verdict == "invalid":
+        for line in lines:
+            screen.listed(label, [line], USEFUL + 0.7 if label in ("note", "warning") else DETAIL, style)
+    else:
+        screen.caveats(label, lines, style)
+
+
+def add_commands(screen: Screen, replay: str, run_directory: str | Path | None, has_failed: bool) -> None:
+    """Add the command that replays a run, and for a failure the debugger's command and the report."""
+    if run_directory is not None and shlex.quote(str(run_directory)) not in replay:
+        screen.path("stored", run_directory)
+    screen.command("replay", replay)
+    if has_failed and debug_line(replay) != replay:
+        screen.command("debug", debug_line(replay))
+    if (path := report_file(run_directory)) is not None:
+        screen.path("report", path)
 
 
 def print_detail(page: Printer, label: str, lines: Iterable[str], style: str = "") -> None:
@@ -129,79 +173,59 @@ def print_check(data: dict[str, Any]) -> None:
 
 
 def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, label: str = "") -> None:
-    """Print the verdict after `label`, then the violations, the reasons for UNKNOWN, and the expected losses."""
-    violations = data["violations"]
+    """Print the rows of `add_verdict`, however many lines they take."""
+    add_verdict(screen := Screen(page, verbose), data, label)
+    screen.show()
+
+
+def add_verdict(screen: Screen, data: Mapping[str, Any], label: str = "") -> None:
+    """Add the verdict after `label`, then the violations, the reasons for UNKNOWN, and what qualifies the verdict."""
+    violations, verdict = data["violations"], data["verdict"]
     broken = f"  {joined(rules(violations))}" if violations else ""
-    page.line(label, (data["verdict"].upper(), COLOURS[data["verdict"]]), broken, hang=9)
-    for place, violation in enumerate(violations if verbose else violations[:MAX_SHOWN]):
-        print_violation(page, violation if verbose or not place else {**violation, "steps": []})
-    if len(violations) > MAX_SHOWN and not verbose:
-        page.line(f"  and {count(len(violations) - MAX_SHOWN, 'more violation')} (results.json has them)")
-    print_evidence(page, data, verbose)
-    print_excused(page, data["excused"], verbose, 2)
-    page.listed("skipped", skipped_checks(data.get("unchecked", ())), 2)
+    screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, hang=9)
+    for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
+        is_new = violation["rule"] not in rules(violations[:place])
+        add_message(screen, violation, ALWAYS if not place else USEFUL + 0.8 if is_new else DETAIL)
+        if screen.verbose or not place:
+            add_explanation(screen, violation)
+    if len(violations) > 1 and not screen.verbose:
+        screen.listed("in all", [f"{count(len(violations), 'violation')} (results.json has them)"], USEFUL)
+    _add_evidence(screen, data)
+    add_tolerated(screen, verdict, data["excused"])
+    unchecked = skipped_checks(data.get("unchecked", ()))
+    add_caveats(screen, verdict, "not checked", ["; ".join(unchecked)] if unchecked else [])
 
 
-def print_evidence(page: Printer, data: dict[str, Any], verbose: bool) -> None:
-    """Print why a run is unknown and what its workload did not test; with `verbose`, what was not checked."""
+def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
+    """Add why a run is unknown and what its workload did not test; with --verbose, what was left out."""
     # Results that an earlier version stored have no `evidence`.
     undecided = [checker for checker in data.get("checkers", ()) if checker["verdict"] == "unknown"]
     gaps = [f"{checker['checker']}: {note}" for checker in undecided for note in checker["notes"]]
     evidence = data.get("evidence") or {"left_out": {}, "gaps": gaps}
-    page.listed("unknown", evidence["gaps"], 2)
-    page.listed("note", notes_of(data), 2)
-    if verbose and evidence["left_out"]:
-        page.listed("left out", [", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())], 2)
+    for place, gap in enumerate(evidence["gaps"]):
+        screen.listed("unknown", [gap], IMPORTANT if place or data["violations"] else ALWAYS)
+    add_caveats(screen, data["verdict"], "note", notes_of(data))
+    left_out = ", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())
+    screen.listed("left out", [left_out] if left_out else [], VERBOSE)
 
 
-def print_excused(page: Printer, excused: Iterable[Mapping[str, Any]], verbose: bool, indent: int = 0) -> None:
-    """Print the losses that are expected with this configuration: a count for each reason, or each with `verbose`."""
-    if not verbose:
-        print_excused_counts(page, Counter(excuse["reason"] for excuse in excused), indent)
+def add_tolerated(screen: Screen, verdict: str, excused: Iterable[Mapping[str, Any]]) -> None:
+    """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
+    if not screen.verbose:
+        reasons = Counter(excuse["reason"] for excuse in excused)
+        add_caveats(screen, verdict, "tolerated", expected_losses_words(reasons))
         return
     by_reason: dict[str, list[str]] = {}
     for excuse in excused:
         by_reason.setdefault(excuse["reason"], []).append(f"{excuse['reason']}: {excuse['message']}")
-    page.listed("tolerated", [line for lines in by_reason.values() for line in lines], indent)
-
-
-def print_excused_counts(page: Printer, reasons: Mapping[str, int], indent: int = 0) -> None:
-    """Print the number of expected losses for each reason."""
-    lines = expected_losses(Counter(reasons).elements())
-    page.listed("tolerated", [f"{line} (--verbose shows more)" for line in lines], indent)
-
-
-def print_violation(page: Printer, violation: dict[str, Any]) -> None:
-    """Print the rule, what happened, the steps that led to it, and what the experiments showed."""
-    page.line(("  " + violation["rule"], "bold"), f" at {seconds(violation['time_us'])}")
-    page.line(f"    {violation['message']}")
-    print_explanation(page, violation)
-
-
-def print_explanation(page: Printer, violation: dict[str, Any]) -> None:
-    """Print the steps to a violation, each with its remarks, then the experiments and where the runs part."""
-    if "steps" not in violation:  # an earlier version stored it
-        page.listed("because", violation.get("because", ()), 4)
-    for number, step in enumerate(violation.get("steps", ()), 1):
-        page.line((f"    {'because' if number == 1 else '':<9}", "bold"), f"{number}. {step['words']}", hang=16)
-        for remark in step["remarks"]:
-            page.line(f"{'':<16}{remark}", hang=18, style="yellow" if step["kind"] == "contrary" else "dim")
-    for label, outcome in (("passes ", "passes"), ("fails  ", "fails"), ("differs", "fails otherwise")):
-        for_label = [one for one in violation.get("experiments", ()) if one["outcome"] == outcome]
-        breaks = [f": breaks {joined(one['rules'])}" if label == "differs" else "" for one in for_label]
-        page.listed(label, [one["change"] + rules for one, rules in zip(for_label, breaks, strict=True)], 4)
-    if parting := violation.get("parting"):
-        lines = [f"at {seconds(parting['time_us'])} from the run {parting['run']}"]
-        lines += [f"only here: {line}" for line in parting["failing"][:1]]
-        lines += [f"only there: {line}" for line in parting["passing"][:1]]
-        page.listed("parts  ", lines, 4)
+    screen.listed("tolerated", [line for lines in by_reason.values() for line in lines])
 
 
 def print_replay_lines(page: Printer, replay: str, explains: bool, indent: int = 2) -> None:
     """Print the replay command and, if `explains`, the command that opens the run in the debugger."""
     page.command("replay", replay, indent)
     if explains and debug_line(replay) != replay:
-        page.command("explain", debug_line(replay), indent)
+        page.command("debug", debug_line(replay), indent)
 
 
 def report_file(run_directory: str | Path | None) -> Path | None:
@@ -217,8 +241,3 @@ def print_report_line(
     path = report_file(run_directory)
     if path is not None:
         page.listed("report", [str(path if shown is None else shown / REPORT)], indent)
-
-
-def rules(violations: Iterable[dict[str, Any]]) -> list[str]:
-    """Return the violated rules, each once, in the order of their first violation."""
-    return list(dict.fromkeys(violation["rule"] for violation in violations))

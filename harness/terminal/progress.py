@@ -46,12 +46,18 @@ class Progress(ProgressListener):
     hidden: show nothing, because other output on the terminal already shows progress.
     limit_s: the time limit of the whole work, in wall-clock seconds.
     on_start: is called before the first phase, when the work has accepted its arguments.
+    title: is shown before every phase.
     """
 
     def __init__(
-        self, *, hidden: bool = False, limit_s: float | None = None, on_start: Callable[[], None] | None = None
+        self,
+        *,
+        hidden: bool = False,
+        limit_s: float | None = None,
+        on_start: Callable[[], None] | None = None,
+        title: str | None = None,
     ) -> None:
-        self._on_start = on_start
+        self._on_start, self._title = on_start, title
         self._hidden = hidden
         self._ends = None if limit_s is None else time.monotonic() + limit_s
         self._console = Console(stderr=True, highlight=False)
@@ -71,7 +77,7 @@ class Progress(ProgressListener):
         now = time.monotonic()
         if limit_s is None and self._ends is not None:
             limit_s = self._ends - now
-        self._phase = Phase(what, unit, total, limit_s, now)
+        self._phase = Phase(what if self._title is None else f"{self._title}: {what}", unit, total, limit_s, now)
 
     def at(self, done: float, also: str = "", before: float = 0) -> None:
         self._done = Done(done, also, time.monotonic() - self._phase.began, before)

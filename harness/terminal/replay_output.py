@@ -2,7 +2,8 @@
 
 from typing import TYPE_CHECKING, Any
 
-from fencepost.harness.terminal.output import print_verdict
+from fencepost.harness.terminal.output import add_verdict
+from fencepost.harness.terminal.screen import USEFUL, Screen
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import NodeNames
 from fencepost.histories.durations import seconds
@@ -12,6 +13,8 @@ from fencepost.histories.plurals import count
 if TYPE_CHECKING:
     from fencepost.harness.runs.replay import Moment, Replay
 
+#: Without --verbose, this much of a digest is shown.
+_DIGEST_DIGITS = 16
 _PARTITION_FACTS = ("role", "leader_epoch", "partition_epoch", "isr", "high_watermark", "log_end_offset")
 
 
@@ -36,23 +39,27 @@ def replay_data(result: "Replay") -> dict[str, Any]:
     }
 
 
-def print_replay(result: "Replay") -> None:
+def print_replay(result: "Replay", verbose: bool = False) -> None:
     """Print "identical" or the first difference. If the model has changed and they differ, print the stored verdict."""
-    page = Printer()
-    page.listed("note", result.notes, style="yellow")
-    if result.verdict == "unknown":
-        _print_stored(page, result)
-        return
+    screen = Screen(verbose=verbose)
+    _add_stored(screen, result) if result.verdict == "unknown" else add_comparison(screen, result)
+    screen.show(result.verdict)
+
+
+def add_comparison(screen: Screen, result: "Replay") -> None:
+    """Add "identical", or the first difference."""
     if result.difference is None:
-        page.line(("identical", "green"), f"  {count(result.events, 'event')}  digest {result.digest}", hang=11)
-        return
-    page.line(("different", "bold red"), f"  from event {result.difference} on")
-    for what, event in (("stored", result.stored), ("replayed", result.replayed)):
-        page.listed(what, [event if event is not None else "(the history ends here)"], 2)
+        digest = result.digest if screen.verbose else f"{result.digest:.{_DIGEST_DIGITS}}"
+        screen.heading(("identical", "green"), f"  {count(result.events, 'event')}  digest {digest}", hang=11)
+    else:
+        screen.heading(("different", "bold red"), f"  from event {result.difference} on")
+        for what, event in (("stored", result.stored), ("replayed", result.replayed)):
+            screen.listed(what, [event if event is not None else "(the history ends here)"])
+    screen.caveats("note", result.notes, "yellow")
 
 
-def _print_stored(page: Printer, result: "Replay") -> None:
-    """Print why the replay is not the stored run, then the stored verdict."""
+def _add_stored(screen: Screen, result: "Replay") -> None:
+    """Add why the replay is not the stored run, then the stored verdict."""
     from fencepost.harness.runs.replay import SINCE
 
     now = (
@@ -60,16 +67,12 @@ def _print_stored(page: Printer, result: "Replay") -> None:
         if result.refused is not None
         else f"the replay differs from event {result.difference} on"
     )
-    page.line(f"{SINCE[result.model]}; {now}", style="yellow")
+    screen.heading(f"{SINCE[result.model]}; {now}", style="yellow", hang=0)
+    screen.caveats("note", result.notes, "yellow")
     results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
-    results["violations"] = [{"because": [], **violation} for violation in results["violations"]]
-    print_verdict(page, results, label="stored   ")
+    add_verdict(screen, results, label="stored   ")
     names = NodeNames(result.header)
-    if result.breaking:
-        page.line()
-        page.line("events that violated the first rule")
-    for event in result.breaking:
-        page.line(f"  {event_words(event, names)}", hang=24)
+    screen.quote("events", [event_words(event, names).strip() for event in result.breaking], USEFUL + 0.9)
 
 
 def moment_data(moment: "Moment") -> dict[str, Any]:

@@ -16,6 +16,8 @@ from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import FAULT, Event
 
 MAX_STEPS = 6
+#: The beginning of the remark that only names the message of a step.
+HANDLING = "it was handling "
 #: What one node does within this time is one step. Two things that are both important must be closer to be one.
 _BURST_US, _INSTANT_US = 5_000, 100
 #: The maximum number of events in a step (one more if that one is unusual), and of remarks about it.
@@ -186,7 +188,7 @@ class Wording:
             message = handled
             if handled not in sent:
                 sender = self._past.names(handled.source)
-                lines.insert(0, f"it was handling {words_of(handled, self._subject.topics)} from {sender}")
+                lines.insert(0, f"{HANDLING}{words_of(handled, self._subject.topics)} from {sender}")
         return Step(
             best.time_us,
             best.node,

@@ -134,7 +134,8 @@ def exec_command(words: tuple[str, ...], **options: Any) -> int:
     The command gets KAFKA_BOOTSTRAP_SERVERS, FENCEPOST_INSTANCE, and a directory for its files in FENCEPOST_RUN_DIR. In
     its arguments, {bootstrap}, {instance} and {run_dir} are replaced. It runs once for each --schedule; `all` stands
     for every scenario that applies to it. With --runs and no schedule, each seed generates its faults. A test suite
-    can inject its own over HTTP, at FENCEPOST_CONTROL_URL.
+    can inject its own over HTTP, at FENCEPOST_CONTROL_URL. With several scenarios, the command's output is shown
+    only with --verbose, or after a failure.
     """
     return run_plan(plan_of(words, options), options)
 
@@ -201,7 +202,8 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
         # A failure in virtual time is shrunk without a campaign too.
         allowed = ("virtual_time", "shrinks", "budget") if plan.is_exact else ()
         refuse([option.name for option in CAMPAIGN if option.name not in allowed], "use it with --runs")
-        series = Series(plan, options["seed"], lambda: remove_junit(options["junit"]))
+        is_quiet = len(schedules) > 1 and not options["verbose"]
+        series = Series(plan, options["seed"], lambda: remove_junit(options["junit"]), is_quiet=is_quiet)
         outcomes = series.run_all(schedules or [Schedule(NO_FAULTS, [])])
         application_output.reduce_exact_failures(plan, outcomes, options)
     return application_output.conclude(outcomes, len(schedules) > 1, plan.name, options)

@@ -4,10 +4,12 @@ import shlex
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application import summary
 from fencepost.harness.application.campaign import ApplicationSubject, applicable
 from fencepost.harness.application.generated_faults import application_kinds
 from fencepost.harness.application.plan import Plan
@@ -22,17 +24,18 @@ from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.search.campaign import available_cpus
 from fencepost.harness.search.results import UNLIMITED, Campaign
 from fencepost.harness.terminal import output
+from fencepost.harness.terminal.failure import Failure
 from fencepost.harness.terminal.junit import remove_junit, write_junit
 from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.text.printer import Printer
+from fencepost.harness.terminal.screen import DETAIL, USEFUL, Screen
 from fencepost.histories.durations import clock
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.plurals import count
 from fencepost.histories.streamed_json import StreamedArray
 from fencepost.nemesis.core.fields import FaultError
 
-#: Gets the campaign, and a page unless the output is JSON. It prints on the page, or returns more fields.
-Report = Callable[[Campaign, Printer | None], Mapping[str, Any] | None]
+#: Gets the campaign, and a screen unless the output is JSON. It adds rows to the screen, or returns more fields.
+Report = Callable[[Campaign, Screen | None], Mapping[str, Any] | None]
 
 
 def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, Any], report: Report | None) -> int:
@@ -60,21 +63,27 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
     config = campaign_config(
         spec, options["runs"], options, subject=ApplicationSubject(plan, series.reference, schedules)
     )
-    done, page = run_with_progress(config, options["junit"], options), None if options["as_json"] else Printer()
+    done = run_with_progress(config, options["junit"], options)
     refusals = _refusals(done, reference.result)
-    if page is not None:
-        _print_campaign(page, done, reference.result, notes, refusals, report)
-        campaign_output.print_last_details(page, done, options["verbose"])
     reduced: dict[str, Reduced] = {}
     if done.count("invalid") and not done.interrupted:
         with Progress() as watch:
             reduced = reduce_failures(done, options["budget"] / 1_000_000, options["shrinks"], watch)
-    if page is None:
+    if options["as_json"]:
         output.print_json(
             {**_data(done, reduced, [*notes, *refusals.values()]), **((report and report(done, None)) or {})}
         )
     else:
-        _print_end(page, done, reduced)
+        common = [f"in every run: {note}" for note in done.common_notes if note not in refusals]
+        screen, remarks = Screen(verbose=options["verbose"]), [*refusals.values(), *common]
+        campaign_output.add_verdict(screen, done, _smallest(done, reduced), remarks)
+        if report is not None:
+            report(done, screen)
+        with screen.verbose_if(done.verdict == "invalid"):
+            screen.listed("not run", notes, USEFUL)
+            _add_checked(screen, done, reference.result)
+        campaign_output.add_last_details(screen, done)
+        screen.show(done.verdict)
     output.warn_unstored(done.unstored)
     minimal = {rule: one.run_directory for rule, one in reduced.items() if len(one.faults) < one.before}
     write_junit(options["junit"], plan.name, lambda: campaign_output.junit_cases(done, minimal, notes))
@@ -131,52 +140,40 @@ def _refusals(campaign: Campaign, reference: ApplicationResult) -> dict[str, str
     return {line: f"in {words}: {line}" for line, words in where.items()}
 
 
-def _print_campaign(
-    page: Printer,
-    campaign: Campaign,
-    reference: ApplicationResult,
-    notes: Sequence[str],
-    refusals: Mapping[str, str],
-    report: Report | None,
-) -> None:
-    campaign_output.print_verdict(page, campaign)
-    common = [f"in every run: {note}" for note in campaign.common_notes if note not in refusals]
-    page.listed("note", [*notes, *refusals.values(), *common], 2)
-    campaign_output.print_failures(page, campaign)
-    campaign_output.print_unknown(page, campaign)
-    page.line()
-    if report is not None:
-        report(campaign, page)
-    config, about = campaign.config, reference.data["application"]
+def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResult) -> None:
+    """Add what the runs have checked, what none has, and their faults."""
+    config = campaign.config
+    summary.add_not_checked(screen, [outcome.extra for outcome in campaign.outcomes.values() if outcome.extra])
+    screen.listed("checked", [summary.totals_words(outcome.extra for outcome in campaign.all_outcomes())])
+    without_faults = "; ".join(reference.data["application"]["checked"]) or "nothing"
+    screen.listed("checked", [f"without faults: {without_faults}"], DETAIL)
     runs = count(campaign.done, "run") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} runs"
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
-    output.print_detail(
-        page, "runs", [f"{runs} in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"]
-    )
-    faults = Counter(campaign.coverage.faults).most_common()
-    output.print_detail(
-        page, "faults", [", ".join(f"{number} {kind}" for kind, number in faults) or "none were injected"]
-    )
-    output.print_detail(page, "checked", ["; ".join(about["checked"]) or "nothing"])
-    # What no run has checked.
-    unchecked = [outcome.extra["not_checked"] for outcome in campaign.outcomes.values() if outcome.extra]
-    never = [phrase for phrase in next(iter(unchecked), ()) if all(phrase in others for others in unchecked)]
-    output.print_detail(page, "not checked", ["; ".join(never)] if never else [])
+    runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
+    screen.listed("runs", [runs], USEFUL + 0.5)
+    faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
+    screen.listed("faults", [faults or "none were injected"], USEFUL + 0.4)
 
 
-def _print_end(page: Printer, campaign: Campaign, reduced: Mapping[str, Reduced]) -> None:
-    for one in reduced.values():
-        page.line()
-        application_output.print_reduced(page, one)
-        if one.run_directory is not None:
-            output.print_replay_lines(page, output.replay_line(one.run_directory), explains=True)
-            output.print_report_line(page, one.run_directory)
-            again = f"--seed {one.seed} --schedule {shlex.quote(one.run_directory)}"
-            again = f"to run the application under these faults, give {again} instead of --runs"
-            page.listed("again", [again] * (not one.is_exact), 2)
-    if reduced:
-        page.line()
-        campaign_output.print_verdict(page, campaign)
+def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, Failure]:
+    """Return each failure that was repeated, in its smallest form."""
+    failures = {}
+    for rule, one in reduced.items():
+        first = campaign.failures_by_rule()[rule][0]
+        failure = campaign_output.failure_of(campaign, first)
+        if (data := application_output.shrunk_data(one, first.run_directory)) is not None:
+            failure = Failure(
+                summary.shown_violations(data)[0], summary.details(data), data["replay"], one.run_directory
+            )
+        failures[rule] = failure._replace(add_rows=partial(_add_reduced, one))
+    return failures
+
+
+def _add_reduced(one: Reduced, screen: Screen) -> None:
+    application_output.add_reduced(screen, one)
+    if one.run_directory is not None and not one.is_exact:
+        again = f"instead of --runs, give --seed {one.seed} --schedule {shlex.quote(one.run_directory)}"
+        screen.listed("again", [again], USEFUL + 0.97)
 
 
 def _data(campaign: Campaign, reduced: Mapping[str, Reduced], notes: Sequence[str]) -> dict[str, Any]:

@@ -1,19 +1,26 @@
 """The output of `fencepost exec` and `fencepost cluster`."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict
+from functools import reduce
+from pathlib import Path
 from typing import Any
 
+from fencepost.harness.application import summary
 from fencepost.harness.application.plan import Plan
 from fencepost.harness.application.reduced import Reduced
 from fencepost.harness.application.reduction import Attempt, reduce_failure
 from fencepost.harness.application.series import NOT_APPLICABLE, Outcome
+from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.terminal import junit, output
+from fencepost.harness.terminal.notes import shared_notes
 from fencepost.harness.terminal.progress import Progress
+from fencepost.harness.terminal.screen import DETAIL, IMPORTANT, USEFUL, Screen
+from fencepost.harness.terminal.violations import rules
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.printer import Printer
 from fencepost.histories.durations import clock, rounded_duration
-from fencepost.histories.errors import EXIT_CODES
+from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.plurals import count
 from fencepost.nemesis.core.events import APPLICATION, FAULT_BEGAN, FAULT_ENDED
 
@@ -42,22 +49,40 @@ def reduce_exact_failures(plan: Plan, outcomes: Sequence[Outcome], options: dict
                 return
 
 
-def print_reduced(page: Printer, one: Reduced) -> None:
-    """Print whether a failure has returned, and the faults that it needs."""
+def add_reduced(screen: Screen, one: Reduced) -> None:
+    """Add whether a failure has returned, and the faults that it needs."""
     how = f"returned in {one.returned} of {count(one.repeats, 'repeat')}"
     if one.is_exact and one.digests:
         returned = "returned, but in another run" if one.returned else "did not return"
         how = "repeats exactly" if one.difference is None and one.returned else returned
-    page.line((one.rule, "bold"), f" of seed {one.seed} {how}")
-    page.listed("differs", [one.difference] if one.difference else [], 2)
+    screen.listed("repeat", [f"{one.rule} of seed {one.seed} {how}"] if one.repeats else [])
+    screen.listed("differs", [one.difference] if one.difference else [])
     if one.runs > one.repeats or len(one.faults) < one.before:
         effort = f"({count(one.runs, 'run')}, {clock(one.elapsed_s)})"
-        page.listed("shrunk", [f"{count(one.before, 'fault')} to {len(one.faults)}   {effort}"], 2)
-        for place, fault in enumerate(one.faults, 1):
-            page.line(f"    {place}. {_when(fault, one.faults)}: {scheduled_fault_words(fault, one.faults)}", hang=7)
+        screen.listed("shrunk", [f"{count(one.before, 'fault')} to {len(one.faults)}   {effort}"])
         if not one.finished:
             why = "interrupted" if one.interrupted else "the time limit was reached; a larger --budget may help"
-            page.line(f"  {why}", style="yellow")
+            screen.listed("shrunk", [why], style="yellow")
+        faults = [
+            f"{place}. {_when(fault, one.faults)}: {scheduled_fault_words(fault, one.faults)}"
+            for place, fault in enumerate(one.faults, 1)
+        ]
+        screen.listed("shrunk", faults, IMPORTANT + 0.2, hang=3)
+
+
+def shrunk_data(one: Reduced | None, original: str | None) -> dict[str, Any] | None:
+    """Return the stored result of the smallest run, with its rule's violation first. None if it is `original`."""
+    if one is None or one.run_directory in (None, original):
+        return None
+    directory = str(one.run_directory)
+    try:
+        data = stored_results(Path(directory))
+    except InputError:
+        return None
+    violations = sorted(data["violations"], key=lambda violation: violation["rule"] != one.rule)
+    replay = output.replay_line(directory)
+    replay = replay if data["application"]["has_records"] else replay.replace(" replay ", " check ", 1)
+    return data | {"violations": violations, "run_directory": directory, "replay": replay}
 
 
 def _when(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> str:
@@ -74,31 +99,109 @@ def _when(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> st
 
 
 def _print_results(outcomes: Sequence[Outcome], is_table: bool, as_json: bool, verbose: bool) -> str:
-    """Print one result, or the failures and a table of all. Return the worst verdict; `unknown` if nothing applied."""
+    """Print one result, or that of several scenarios. Return the worst verdict; `unknown` if nothing applied."""
     verdicts = [outcome.verdict for outcome in outcomes]
     verdict = next((one for one in ("invalid", "unknown", "valid") if one in verdicts), "unknown")
-    runs, page = list(map(_data, outcomes)), Printer()
+    runs, screen = list(map(_data, outcomes)), Screen(verbose=verbose)
     if as_json:
         output.print_json({"verdict": verdict, "runs": runs} if is_table else runs[0])
+    elif is_table and verbose:
+        _print_table(screen.page, outcomes, verdict)
+    elif is_table:
+        _add_scenarios(screen, outcomes, verdict)
     else:
         for outcome in outcomes:
-            if outcome.result is not None and (outcome.verdict in ("invalid", "unknown") or verbose or not is_table):
-                if is_table or outcome.is_reference:
-                    page.line(("without faults" if outcome.is_reference else outcome.name, "bold"))
-                outcome.result.print(page, verbose)
-                if (reduced := outcome.reduced) is not None:
-                    print_reduced(page, reduced)
-                    if reduced.run_directory not in (None, outcome.result.data["run_directory"]):
-                        output.print_replay_lines(page, output.replay_line(str(reduced.run_directory)), explains=True)
-                if is_table:
-                    page.line()
-        if is_table:
-            _print_table(page, outcomes, verdict)
+            _add_outcome(screen, outcome, outcome.is_reference)
+    screen.show(verdict)
     output.warn_unstored(run["unstored"] for run in runs)
     return verdict
 
 
+def _add_outcome(screen: Screen, outcome: Outcome, is_named: bool) -> None:
+    """Add the result of one run; of a failure that was shrunk, the smallest run."""
+    if (result := outcome.result) is None:
+        return
+    if is_named:
+        screen.heading(("without faults" if outcome.is_reference else outcome.name, "bold"))
+    shrunk = shrunk_data(outcome.reduced, result.data["run_directory"])
+    result.add_rows(screen) if shrunk is None else summary.add_result(screen, shrunk)
+    if outcome.reduced is not None:
+        add_reduced(screen, outcome.reduced)
+    summary.add_stored(screen, shrunk or result.data)
+
+
+def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], verdict: str) -> None:
+    """Add the verdict on several scenarios, the first that has this verdict unless it is VALID, and the others."""
+    _add_total(screen, outcomes, verdict)
+    by_verdict: dict[str, list[Outcome]] = {"invalid": [], "unknown": [], "valid": [], NOT_APPLICABLE: []}
+    for outcome in outcomes:
+        by_verdict[outcome.verdict].append(outcome)
+    for label, name in (("failed", "invalid"), ("unknown", "unknown")):
+        causes = _by_reason(by_verdict[name])
+        screen.listed(label, [causes] if causes else [])
+    rank = USEFUL + 0.85 if verdict == "valid" else DETAIL
+    screen.listed("passed", [passed] if (passed := _by_reason(by_verdict["valid"])) else [], rank)
+    not_run = _by_reason(by_verdict[NOT_APPLICABLE])
+    screen.listed("not run", [not_run] if not_run else [], IMPORTANT if verdict == "unknown" else rank)
+    _add_triggered(screen, outcomes)
+    runs = [outcome.result.data for outcome in outcomes if outcome.result is not None]
+    refusals = dict.fromkeys(line for run in runs for line in run["application"]["refusals"])
+    if verdict == "valid":
+        _add_totals(screen, [_data(outcome) for outcome in by_verdict["valid"]], refusals)
+    elif told := next((one for one in by_verdict[verdict] if one.result is not None), None):
+        own = _data(told)["application"]["refusals"]
+        output.add_caveats(screen, verdict, "note", [line for line in refusals if line not in own])
+        _add_outcome(screen, told, is_named=True)
+        for other in by_verdict[verdict][1:]:
+            if replay := (shrunk_data(other.reduced, None) or _data(other))["replay"]:
+                screen.command("others", replay, USEFUL + 0.95)
+
+
+def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Collection[str]) -> None:
+    """Add what the valid runs have checked, and what qualifies that."""
+    about = [run["application"] for run in runs]
+    allowed = [run["schedule"] for run in runs if _has_allowed_damage(run)]
+    common = reduce(shared_notes, (one["notes"] for one in about))
+    notes = [*refusals, *(f"in every run: {note}" for note in common if note not in refusals)]
+    screen.caveats("note", notes + ([f"allowed damage in {', '.join(allowed)}"] if allowed else []))
+    output.add_tolerated(screen, "valid", (loss for run in runs for loss in run["excused"]))
+    summary.add_not_checked(screen, about)
+    screen.listed("checked", [summary.totals_words(about)])
+
+
+def _by_reason(outcomes: Iterable[Outcome]) -> str:
+    """Return "zombie, rebalance (NoDuplicate); deploy (the command failed)"."""
+    names: dict[str, list[str]] = {}
+    for outcome in outcomes:
+        names.setdefault(_why(outcome), []).append(outcome.name)
+    return "; ".join(", ".join(same) + (f" ({reason})" if reason else "") for reason, same in names.items())
+
+
+def _add_total(screen: Screen, outcomes: Sequence[Outcome], verdict: str) -> None:
+    verdicts = [outcome.verdict for outcome in outcomes]
+    left_out = verdicts.count(NOT_APPLICABLE)
+    screen.heading(
+        (verdict.upper(), output.COLOURS[verdict]),
+        f": {verdicts.count('valid')} of {count(len(outcomes) - left_out, 'scenario')} passed",
+        f"; {left_out} not applicable." if left_out else ".",
+    )
+
+
+def _add_triggered(screen: Screen, outcomes: Sequence[Outcome]) -> None:
+    applicable = [one for one in outcomes if one.verdict != NOT_APPLICABLE]
+    happened = [one.name for one in applicable if _why(one) != _NOT_TRIGGERED]
+    if 0 < len(happened) < len(applicable):
+        advice = f"to leave out those that were not triggered: --schedule {','.join(happened)}"
+        screen.listed("advice", [advice], USEFUL + 0.9)
+
+
 def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> None:
+    """Print every run in full, then a table of all."""
+    for outcome in outcomes:
+        _add_outcome(screen := Screen(page, verbose=True), outcome, is_named=True)
+        screen.show()
+        if outcome.result is not None:
+            page.line()
     page.table(
         ("scenario", "verdict", "why"),
         [
@@ -106,19 +209,10 @@ def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> No
             for one in outcomes
         ],
     )
-    refusals = (line for outcome in outcomes for line in _data(outcome)["application"].get("refusals", ()))
-    page.listed("note", list(dict.fromkeys(refusals)), 0)
     page.line()
-    verdicts = [outcome.verdict for outcome in outcomes]
-    left_out = verdicts.count(NOT_APPLICABLE)
-    page.line(
-        (verdict.upper(), output.COLOURS[verdict]),
-        f": {verdicts.count('valid')} of {count(len(outcomes) - left_out, 'scenario')} passed",
-        f"; {left_out} not applicable." if left_out else ".",
-    )
-    happened = [one.name for one in outcomes if one.verdict != NOT_APPLICABLE and _why(one) != _NOT_TRIGGERED]
-    if 0 < len(happened) < len(outcomes) - left_out:
-        page.line(f"To leave out those that were not triggered: --schedule {','.join(happened)}", hang=2)
+    _add_total(screen := Screen(page, verbose=True), outcomes, verdict)
+    _add_triggered(screen, outcomes)
+    screen.show()
 
 
 def _data(outcome: Outcome) -> dict[str, Any]:
@@ -139,14 +233,18 @@ def _why(outcome: Outcome) -> str:
     if outcome.not_applicable:
         return outcome.not_applicable
     if data["violations"]:
-        return ", ".join(output.rules(data["violations"]))
+        return ", ".join(rules(data["violations"]))
     if data["application"]["failures"]:
         return "the command failed"
     if data["application"]["missed_scenarios"]:
         return _NOT_TRIGGERED
     if data["gaps"]:
-        return "see above"
-    return "with allowed damage" if any(note.startswith("allowed") for note in data["application"]["notes"]) else ""
+        return str(data["gaps"][0]["kind"]).replace("-", " ")
+    return "with allowed damage" if _has_allowed_damage(data) else ""
+
+
+def _has_allowed_damage(data: Mapping[str, Any]) -> bool:
+    return any(note.startswith("allowed") for note in data["application"]["notes"])
 
 
 def junit_cases(outcomes: Sequence[Outcome]) -> Iterator[junit.Case]:

@@ -1,14 +1,17 @@
 """The output of `fencepost bugs`, and of its commands `show` and `hunt`."""
 
+import shlex
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
+from pathlib import Path
 from typing import Any
 
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.schedules.bug_reproductions import BugReproduction
 from fencepost.harness.search.campaign import Progress
 from fencepost.harness.search.hunt import Hunted, medians
-from fencepost.harness.terminal.output import print_json
+from fencepost.harness.terminal.output import MAX_SHOWN, add_commands, print_json, replay_line
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import joined, workers_words
 from fencepost.histories.plurals import count
@@ -115,7 +118,7 @@ def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_j
     for one in hunted:
         if one.bug.needs:
             page.line(f"{one.bug.bug_id}: added to the default campaign: {', '.join(one.bug.needs)}", hang=4)
-    if middle is not None:
+    if middle is not None and len(hunted) > 1:
         page.line(f"found {sum(one.rule is not None for one in hunted)} of {count(len(hunted), 'bug')}")
         shrunk = (
             f", {middle['faults']:g} faults and {middle['operations']:g} operations after shrinking"
@@ -123,5 +126,17 @@ def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_j
             else f", in {middle['cpu_seconds']:.1f} s of CPU time"
         )
         page.line(f"median: {middle['runs']:g} runs to find{shrunk}")
+    _print_stored(page, [one.run_directory for one in hunted if one.run_directory is not None])
     if interrupted:
         page.line(f"ended early: interrupted at {len(hunted)} of {count(ordered, 'bug')}", style="yellow")
+
+
+def _print_stored(page: Printer, directories: Sequence[str]) -> None:
+    """Print the commands and the report of each failure; of many, the command that lists them."""
+    screen = Screen(page)
+    if len(directories) > MAX_SHOWN:
+        screen.command("reports", f"fencepost serve {shlex.quote(str(Path(directories[0]).parent))}")
+    else:
+        for directory in directories:
+            add_commands(screen, replay_line(directory), directory, has_failed=True)
+    screen.show()

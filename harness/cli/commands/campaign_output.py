@@ -2,15 +2,13 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict
-from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.analysis.coverage import coverage_words, never_reached
-from fencepost.harness.analysis.outages.totals import outage_lines
+from fencepost.harness.analysis.coverage import checked_words, coverage_words, never_reached
 from fencepost.harness.analysis.skips import skip_counts
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.commands.shrink_output import print_shrunk
+from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.cli.options import (
     typed_command,
@@ -25,6 +23,10 @@ from fencepost.harness.search.soak import SeedRange, Total
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import TRANSACTIONS
 from fencepost.harness.terminal import junit, output
+from fencepost.harness.terminal.failure import Failure
+from fencepost.harness.terminal.notes import expected_losses_words
+from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
+from fencepost.harness.terminal.violations import add_details, rules
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import joined, shape_words, workers_words
 from fencepost.histories.durations import clock, duration
@@ -60,28 +62,34 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
     return show
 
 
-def print_campaign(campaign: Campaign, verbose: bool = False, caveats: Sequence[str] = ()) -> None:
-    """Print the verdict, the failures, then the details.
+def print_campaign(
+    campaign: Campaign, verbose: bool = False, warnings: Sequence[str] = (), shrunk: Mapping[str, Shrunk] | None = None
+) -> None:
+    """Print the verdict, the failures, the details, and what to try next.
 
-    verbose: add coverage gaps and each expected loss. caveats: lines about the user's settings that had no effect.
+    warnings: about the user's settings that had no effect. shrunk: the minimal failure of each rule.
     """
-    page = Printer()
-    print_verdict(page, campaign)
-    output.print_caveats(page, caveats)
-    page.listed("note", [f"in every run: {note}" for note in campaign.common_notes], 2)
-    print_failures(page, campaign)
-    print_unknown(page, campaign)
-    page.line()
-    _print_details(page, campaign, verbose)
+    screen, cluster = Screen(verbose=verbose), cluster_under_test(campaign.config.spec)
+    smallest = {rule: shrink_output.failure_of(one) for rule, one in (shrunk or {}).items()}
+    notes = [*cluster.surprises, *(f"in every run: {note}" for note in campaign.common_notes)]
+    add_verdict(screen, campaign, smallest, notes, warnings)
+    with screen.verbose_if(campaign.verdict == "invalid"):
+        screen.listed("checked", [checked_words(campaign.coverage.checked)])
+        screen.listed("runs", [_runs_words(campaign)], USEFUL + 0.5)
+        output.add_cluster(screen, cluster)
+        first, *others = coverage_words(campaign.coverage.to_data(), *_known(campaign))
+        screen.listed("coverage", [first], DETAIL)
+        screen.listed("coverage", others, VERBOSE)
+        ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
+        screen.listed("migration", [ends] if ends else [], IMPORTANT)
+        output.add_downtime(screen, campaign.away.to_data(), cluster.times_divided_by)
+    add_last_details(screen, campaign)
+    _add_next(screen, campaign)
+    screen.show(campaign.verdict)
 
 
-def print_verdict(page: Printer, campaign: Campaign) -> None:
-    page.line((campaign.verdict.upper(), output.COLOURS[campaign.verdict]), f": {verdict_words(campaign)}", hang=0)
-
-
-def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
-    config, coverage = campaign.config, campaign.coverage
-    spec, detail = config.spec, partial(output.print_detail, page)
+def _runs_words(campaign: Campaign) -> str:
+    config, spec = campaign.config, campaign.config.spec
     bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
     bugs = f", transactions{bugs}" if spec.workload_kind == TRANSACTIONS else bugs
     shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
@@ -89,95 +97,101 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
     resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     seeds = count(campaign.done, "seed") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} seeds"
     each = f"{spec.mode}, {shape}, {duration(spec.duration_us)} each{bugs}"
-    detail("runs", [f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; {each}"])
-    covered = coverage_words(coverage.to_data(), *_known(campaign))
-    detail("coverage", covered if verbose else covered[:1])
-    ends = sorted(coverage.migrations.items())
-    detail("migration", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
-    detail("downtime", outage_lines(campaign.away.to_data(), verbose, cluster_under_test(spec).times_divided_by))
-    print_last_details(page, campaign, verbose)
+    return f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; {each}"
 
 
-def print_last_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
-    """Print the expected losses, the skipped faults, the digest, and what has cut the campaign short."""
-    detail = partial(output.print_detail, page)
-    if verbose:
+def add_verdict(
+    screen: Screen,
+    campaign: Campaign,
+    smallest: Mapping[str, Failure],
+    notes: Sequence[str],
+    warnings: Sequence[str] = (),
+) -> None:
+    """Add the verdict, the failures, the unknown seeds, and what qualifies the verdict.
+
+    smallest: by rule, the failures to tell instead of those of the seeds.
+    """
+    verdict = campaign.verdict
+    screen.heading((verdict.upper(), output.COLOURS[verdict]), f": {verdict_words(campaign)}", hang=9)
+    _add_failures(screen, campaign, dict(smallest))
+    _add_unknown(screen, campaign)
+    output.add_caveats(screen, verdict, "warning", warnings, "yellow")
+    output.add_caveats(screen, verdict, "note", notes)
+    if screen.verbose:
         losses = ((outcome.seed, loss) for outcome in campaign.all_outcomes() for loss in outcome.excused)
-        output.print_excused(page, ({**one, "message": f"seed {seed}: {one['message']}"} for seed, one in losses), True)
-    else:
-        output.print_excused_counts(page, campaign.expected_losses)
-    if verbose or campaign.config.spec.faults is not None:
-        detail("skipped", skip_counts(campaign.coverage.skips))
-    if verbose:
-        detail("digest", [campaign.digest])
-        detail("summary", [str(campaign.summary)] if campaign.summary is not None else [])
-    _print_early_end(page, campaign)
+        named = ({**loss, "message": f"seed {seed}: {loss['message']}"} for seed, loss in losses)
+        output.add_tolerated(screen, verdict, named)
+    elif verdict != "invalid":
+        screen.caveats("tolerated", expected_losses_words(campaign.expected_losses))
 
 
-def _print_early_end(page: Printer, campaign: Campaign) -> None:
-    """Print what has cut the campaign short, if anything has."""
+def add_last_details(screen: Screen, campaign: Campaign) -> None:
+    """Add the skipped faults, the digest, and what has cut the campaign short."""
+    # Those of the user's own schedule may be the reason for UNKNOWN.
+    is_reason = campaign.config.spec.faults is not None and campaign.verdict == "unknown"
+    screen.listed("skipped", skip_counts(campaign.coverage.skips), USEFUL + 0.7 if is_reason else VERBOSE)
+    screen.listed("digest", [campaign.digest], VERBOSE)
+    screen.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [], VERBOSE)
     if campaign.deaths:
-        page.line(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
+        screen.heading(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
     if campaign.stopped is not None and (campaign.config.seeds != UNLIMITED or campaign.interrupted):
-        page.line(
-            f"ended early: {campaign.stopped} after {campaign.runs_words('seed')}",
-            style="yellow" if campaign.interrupted else "",
-        )
+        is_as_asked = campaign.config.until_failure and bool(campaign.found()) and not campaign.interrupted
+        words = f"ended early: {campaign.stopped} after {campaign.runs_words('seed')}"
+        screen.heading(words, style="yellow" if campaign.interrupted else "", rank=VERBOSE if is_as_asked else ALWAYS)
     if campaign.can_resume:
-        page.line("To continue, repeat the command with --resume.")
+        screen.heading("To continue, repeat the command with --resume.")
 
 
-def print_failures(page: Printer, campaign: Campaign) -> None:
-    """Print the failures by rule: the first seed's violation, and a replay command for each seed."""
-    for rule, outcomes in campaign.failures_by_rule().items():
-        page.line()
-        page.line(("INVALID", output.COLOURS["invalid"]), f"  {rule}  {count(campaign.failing[rule], 'seed')}")
+def failure_of(campaign: Campaign, outcome: SeedOutcome) -> Failure:
+    """Return the failure of a seed as it was found."""
+    return Failure(outcome.violations[0], outcome.details, replay_of(campaign, outcome), outcome.run_directory)
+
+
+def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failure]) -> None:
+    """Tell the first rule's failure in full. The other rules get their message and command, unless --verbose."""
+    for place, (rule, outcomes) in enumerate(campaign.failures_by_rule().items()):
         first = outcomes[0]
-        output.print_violation(page, first.violations[0])
-        for line in first.details:
-            page.line(f"    {line}", hang=6)
-        others = [other for other in output.rules(first.violations) if other != rule]
-        if others:
-            page.listed("other violations", [", ".join(others)], 4)
+        shrunk_rule = next((one for one in (*campaign.sought_rules(first), rule) if one in smallest), None)
+        failure = failure_of(campaign, first) if shrunk_rule is None else smallest.pop(shrunk_rule)
+        seeds = _seeds_words(campaign, outcomes, campaign.failing[rule])
+        if place and not screen.verbose:
+            rank = ALWAYS if place < output.MAX_SHOWN else IMPORTANT
+            row = screen.heading((f"  {rule}", "bold"), f" in {seeds}", hang=4, rank=rank)
+            screen.heading(f"    {failure.violation['message']}", hang=4, rank=USEFUL + 0.8, below=row)
+            screen.command("replay", failure.replay or replay_of(campaign, first), rank, below=row)
+            continue
+        failure._replace(replay=failure.replay or replay_of(campaign, first)).add_to(screen)
+        screen.listed("failed", [seeds], USEFUL + 0.9)
+        others = [other for other in rules(first.violations) if other != failure.violation["rule"]]
+        screen.listed("failed", [f"seed {first.seed} also broke {joined(others)}"] if others else [], VERBOSE)
         for outcome in outcomes[:MAX_SEEDS]:
-            explains = outcome is first and outcome.run_directory is not None
-            schedule = outcome.extra.get("schedule") if campaign.config.spec.faults is not None else None
-            page.line(f"  seed {outcome.seed}" + (f", {schedule}" if schedule else ""))
-            output.print_replay_lines(page, replay_of(campaign, outcome), explains, 4)
-            output.print_report_line(page, outcome.run_directory, 4)
-        if campaign.failing[rule] > MAX_SEEDS:
-            page.line(f"  and {count(campaign.failing[rule] - MAX_SEEDS, 'more seed')}")
+            screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), VERBOSE)
 
 
-def print_unknown(page: Printer, campaign: Campaign) -> None:
-    """Group the unknown seeds by their reason, ignoring numbers in it. Print the lowest seed of each group."""
+def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int) -> str:
+    """Return "seeds 3, 8 and 9". A seed of an application has its scenario: "seed 2 (zombie)"."""
+    has_schedules = campaign.config.spec.faults is not None
+    seeds = [
+        f"{one.seed} ({one.extra['schedule']})" if has_schedules and "schedule" in one.extra else str(one.seed)
+        for one in outcomes[:MAX_SEEDS]
+    ]
+    seeds += [f"{total - len(seeds):,} more"] if total > len(seeds) else []
+    return f"seed{'s' * (total > 1)} {joined(seeds)}"
+
+
+def _add_unknown(screen: Screen, campaign: Campaign) -> None:
+    """Group the unknown seeds by their reason, ignoring numbers in it. Add the lowest seed of each group."""
     firsts: dict[str, SeedOutcome] = {}
     for outcome in campaign.outcomes.values():
         if (trouble := trouble_class(outcome)) is not None and not campaign.config.is_left_out(outcome.trouble):
             firsts.setdefault(trouble, outcome)
-    for trouble, first in firsts.items():
-        others = campaign.troubles[trouble] - 1
+    for place, (trouble, first) in enumerate(firsts.items()):
+        others, is_told = campaign.troubles[trouble] - 1, place == 0 and campaign.verdict == "unknown"
         more = f"   (and {count(others, 'more seed')} like it)" if others else ""
-        page.line(("UNKNOWN", output.COLOURS["unknown"]), f"  seed {first.seed}: {first.trouble}{more}", hang=9)
-        for line in first.details:
-            page.line(f"    {line}", hang=6)
-        output.print_replay_lines(page, replay_of(campaign, first), False, 4)
-
-
-def print_end(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
-    """Print the shrunk failures and what to try next. After failures, repeat the verdict, which has scrolled away."""
-    page = Printer()
-    for one in shrunk.values():
-        page.line()
-        print_shrunk(one)
-    page.line()
-    if campaign.count("invalid"):
-        print_verdict(page, campaign)
-        page.line()
-    why, command, reading = _next(campaign, shrunk)
-    page.line(f"{why}:")
-    page.command("", command, 2)
-    page.line(f"More in Fencepost's source tree: {reading}")
+        row = screen.listed("unknown", [f"seed {first.seed}: {first.trouble}{more}"], ALWAYS if is_told else IMPORTANT)
+        if is_told or screen.verbose:
+            add_details(screen, first.details)
+        screen.command("replay", replay_of(campaign, first), ALWAYS if is_told else USEFUL + 0.9, below=row)
 
 
 def verdict_words(campaign: Campaign) -> str:
@@ -205,35 +219,22 @@ def verdict_words(campaign: Campaign) -> str:
     return f"{words}: {joined(spec.bugs)} was not caught." if campaign.config.sought else f"{words}."
 
 
-def _next(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> tuple[str, str, str]:
-    """Return the next step: its description, its command, and the page to read."""
+def _add_next(screen: Screen, campaign: Campaign) -> None:
+    """If no run has failed, add the next step and its command."""
     config = campaign.config
-    failures = campaign.found() or [
-        outcome for outcome in campaign.outcomes.values() if outcome.verdict != "valid" != campaign.verdict
-    ]
-    stored = [
-        *(str(one.result.run_directory) for one in shrunk.values() if one.result.run_directory is not None),
-        *(outcome.run_directory for outcome in failures if outcome.violations and outcome.run_directory is not None),
-    ]
-    if stored:
-        debug = output.debug_line(output.replay_line(stored[0]))
-        return "Next, find the cause in the debugger (type `why`)", debug, "docs/how-to/read-a-failure.md"
-    if failures:
-        return (
-            "Next, run the first failing seed again",
-            replay_of(campaign, failures[0]),
-            "docs/how-to/read-a-failure.md",
-        )
+    if campaign.verdict != "valid" and any(one.verdict != "valid" for one in campaign.outcomes.values()):
+        return
     if not config.spec.bugs:
         command = f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"
-        return "Next, catch a bug that Kafka really had", command, "docs/tutorial/first-failure.md"
+        screen.command("try next", command, USEFUL + 0.3)
+        return
     wanted, kinds = " ".join(f"--bug {bug}" for bug in config.spec.bugs), with_missing_faults(config.spec)
     wanted += f" --faults {kinds}" if kinds != ALL else ""
-    return (
-        "Next, add the faults that the bug needs" if missing_faults(config.spec) else "Next, try more seeds",
+    screen.listed("try next", ["the faults that the bug needs:" if missing_faults(config.spec) else "more seeds:"])
+    screen.command(
+        "try next",
         f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + campaign.seeds}"
         f" --seeds 300 --until-failure{typed_options(_RUN_OPTIONS)}",
-        "docs/explanation/what-it-takes-to-find-a-bug.md",
     )
 
 
@@ -353,7 +354,7 @@ def junit_cases(
         minimal = [
             f"minimal failure of {rule}: {output.replay_line(str(directory))}"
             for rule, directory in shrunk.items()
-            if directory is not None and rule in output.rules(outcome.violations)
+            if directory is not None and rule in rules(outcome.violations)
         ]
         yield case._replace(details=(*case.details, *outcome.details, *minimal))
     if valid > _MOST_VALID_CASES:

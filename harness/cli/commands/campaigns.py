@@ -32,6 +32,7 @@ def campaign(as_json: bool, junit: Path | None, guide: str | None, **options: An
     """Run many seeds in parallel, and group the failures by the rule that they broke."""
     from fencepost.harness.cli.commands import campaign_output, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
+    from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.search.shrinking import shrink_failures
     from fencepost.harness.terminal import output
@@ -52,15 +53,17 @@ def campaign(as_json: bool, junit: Path | None, guide: str | None, **options: An
         may_decide=asked.may_decide,
     )
     cluster = cluster_under_test(asked.spec)
-    if not as_json:
-        output.print_cluster(cluster)
     done, shrunk = run_with_progress(config, junit, options), {}
-    if not as_json:
-        campaign_output.print_campaign(done, options["verbose"], asked.caveats)
-    if options["shrinks"] and not done.interrupted:
-        with Progress() as watch:
-            shrunk = shrink_failures(done, options["budget"] / 1e6, shrink_output.progress_callback(watch), config.jobs)
-    campaign_output.print_json(done, shrunk) if as_json else campaign_output.print_end(done, shrunk)
+    try:
+        if options["shrinks"] and not done.interrupted:
+            with interruptible(), Progress() as watch:
+                show = shrink_output.progress_callback(watch)
+                shrunk = shrink_failures(done, options["budget"] / 1e6, show, config.jobs)
+    finally:  # whatever becomes of the shrinking, the verdict is told
+        if as_json:
+            campaign_output.print_json(done, shrunk)
+        else:
+            campaign_output.print_campaign(done, options["verbose"], asked.caveats, shrunk)
     output.warn_unstored([*done.unstored, *(one.unstored for one in shrunk.values())])
     minimal = {rule: one.result.run_directory for rule, one in shrunk.items()}
     write_junit(junit, "campaign", lambda: campaign_output.junit_cases(done, minimal, asked.all_notes(cluster)))

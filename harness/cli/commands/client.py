@@ -15,7 +15,7 @@ from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 
 if TYPE_CHECKING:
     from fencepost.harness.search.results import Campaign
-    from fencepost.harness.text.printer import Printer
+    from fencepost.harness.terminal.screen import Screen
 
 LIBRARIES = ("kafka-python", "aiokafka", "confluent-kafka")
 _TIME_LIMIT_US = 300_000_000
@@ -50,7 +50,7 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     fencepost client --json -- ./my-driver
 
     LIBRARY is kafka-python, aiokafka or confluent-kafka. COMMAND is a driver for any other; see the driver protocol
-    in the manual. The first failure is repeated and shrunk.
+    in the manual. The first failure is repeated and shrunk. --verbose lists every guarantee.
     """
     from fencepost.harness.application.instances import Command
     from fencepost.harness.client import driver, perform
@@ -139,10 +139,10 @@ def _fail(why: str, options: Mapping[str, Any]) -> int:
     return EXIT_UNKNOWN
 
 
-def _report(campaign: "Campaign", page: "Printer | None") -> Mapping[str, Any]:
+def _report(campaign: "Campaign", screen: "Screen | None") -> Mapping[str, Any]:
     from fencepost.harness.client.table import Table
 
     table = Table(outcome.extra for outcome in campaign.all_outcomes())
-    if page is not None:
-        table.print(page)
+    if screen is not None:
+        table.add_rows(screen)
     return table.to_data()

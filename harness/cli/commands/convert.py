@@ -34,7 +34,7 @@ VIEWERS = ("perfetto", "shiviz")
 _CONVERTED = OutputKind("a converted history", None)
 
 
-@click.command()
+@click.command(short_help="Convert a history to EDN or JSON Lines, or a run to a trace.")
 @click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
 @Option("--to", Choice((*WRITTEN, *VIEWERS)), "The format to write.", required=True)
 @Option("--output -o", PATH, "The file to write; it must not exist.", "standard output")

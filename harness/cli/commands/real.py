@@ -128,6 +128,7 @@ def stored_setup() -> dict[str, Any]:
     of_run = {option.name for option in REAL_RUN} - {shared.STRICT.name}
     for option in typed_parameters(context.params.keys() - of_run):
         name, value = option.opts[0].removeprefix("--").replace("-", "_"), context.params[str(option.name)]
+        name = "scenario" if name == "flaw" else name  # as stored runs have it
         if isinstance(value, tuple):
             setup[name] = _without_secrets(map(str, value))
         elif value != option.default:
@@ -146,7 +147,7 @@ def _without_secrets(arguments: Iterable[str]) -> list[str]:
 
 
 def _print_setup(target: "Target", cluster: "RealCluster", spec: "RealRunSpec") -> None:
-    """Print the cluster and, unless a scenario chooses them, the faults that it does not support."""
+    """Print the cluster and, unless --flaw chooses them, the faults that it does not support."""
     from fencepost.harness.real.network.proxies import LIMITS
     from fencepost.harness.text.printer import Printer
     from fencepost.nemesis.schedule.reading import kinds_of

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
 _SCENARIOS = ("late-end-txn", "unreplicated-decision", "late-join")
-#: The only options that a scenario takes.
+#: The only options that --flaw takes.
 _OF_SCENARIOS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
 #: The options for a cluster that Fencepost starts.
 _MANAGED = (
@@ -46,8 +46,12 @@ _MANAGED = (
 @declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
 @Option("--rate", IntRange(0, 100), "Writes and reads per second, beside the random operations.", default=100)
 @declared(*shared.CLIENT_SETTINGS)
-@Option("--scenario", Choice(_SCENARIOS), "Show a flaw of Kafka, with its own cluster, clients and faults.")
-@Option("--control", FLAG, "Run the scenario without the step that causes the flaw.")
+@Option(
+    "--flaw --scenario scenario",
+    Choice(_SCENARIOS),
+    "Reproduce a flaw of Kafka, with its own cluster, clients and faults.",
+)
+@Option("--control", FLAG, "Run the reproduction without the step that causes the flaw.")
 @shared.BOOTSTRAP_SERVER.here("The run touches only its own topics, groups and ACLs, and removes them.")
 @shared.COMMAND_CONFIG
 @Option("--kill", Text("COMMAND"), "Your command that kills one of its brokers, such as 'docker kill kafka-{node}'.")
@@ -71,7 +75,7 @@ def kafka(**options: Any) -> int:
     require_packages("kafka-python", "kio", "kazoo")
     if options["scenario"] is not None:
         return _run_scenario(options)
-    refuse(["control"], "use it with --scenario")
+    refuse(["control"], "use it with --flaw")
     return _test_managed(options) if options["bootstrap_server"] is None else _test_existing(options)
 
 
@@ -126,9 +130,7 @@ def _test_existing(options: dict[str, Any]) -> int:
 def _run_scenario(options: dict[str, Any]) -> int:
     from fencepost.harness.real.kafka.clients.choice import require_librdkafka
 
-    refuse(
-        options.keys() - _OF_SCENARIOS, "cannot be used with --scenario, which has its own cluster, clients and faults"
-    )
+    refuse(options.keys() - _OF_SCENARIOS, "cannot be used with --flaw, which has its own cluster, clients and faults")
     require_librdkafka()
     from fencepost.harness.real.kafka.scenarios.target import LIMIT_US, ScenarioTarget
 

@@ -72,9 +72,7 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
     if as_json:
         output.print_json(data)
     else:
-        output.print_run_verdict(data, verbose, asked.caveats)
-        output.print_cluster(cluster)
-        output.print_run_details(result, data, verbose)
+        output.print_run(result, data, verbose, cluster, asked.caveats)
     output.warn_unstored([data["unstored"]])
     notes = asked.all_notes(cluster)
     write_junit(
@@ -91,8 +89,7 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
 )
 @Option("--interactive", FLAG, "Step through the run, as `fencepost debug` does.")
 @Option("--pdb", FLAG, "For a run in virtual time: stop in the application's own code at the time of --at.")
-@_RUN_APPLICATION
-@shared.JSON
+@declared(_RUN_APPLICATION, shared.VERBOSE, shared.JSON)
 def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool, as_json: bool, **options: Any) -> int:
     """Run a stored run again and compare it event by event. The default is the latest run.
 
@@ -112,7 +109,7 @@ def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool,
     if options["pdb"] or options["runs_application"] or (at is None and replays.is_virtual(run_dir)):
         from fencepost.harness.cli.commands.virtual_runs import replay_application
 
-        code = replay_application(run_dir, at, as_json, options["pdb"], options["runs_application"])
+        code = replay_application(run_dir, at, as_json, options["pdb"], options["runs_application"], options["verbose"])
         if code is not None:
             return code
     if at is not None:
@@ -122,7 +119,9 @@ def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool,
         return EXIT_VALID
     with Progress() as watch:
         result = replays.replay(run_dir, watch)
-    output.print_json(replay_output.replay_data(result)) if as_json else replay_output.print_replay(result)
+    output.print_json(replay_output.replay_data(result)) if as_json else replay_output.print_replay(
+        result, options["verbose"]
+    )
     return EXIT_CODES[result.verdict]
 
 
@@ -185,8 +184,7 @@ def report(run_dir: Path | None, store: Path, output: Path | None) -> int:
 @shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
 @shared.JOBS
 @shared.STORE_OF_RUN.here(unset="beside the run", default=None)
-@_RUN_APPLICATION
-@shared.JSON
+@declared(_RUN_APPLICATION, shared.VERBOSE, shared.JSON)
 def shrink(
     run_dir: Path | None, rule: str | None, budget: int, jobs: int, store: Path | None, as_json: bool, **options: Any
 ) -> int:
@@ -199,16 +197,20 @@ def shrink(
     from fencepost.harness.terminal.progress import Progress
 
     run_dir = chosen_run(run_dir, store or shared.DEFAULT_STORE)
-    store = store or run_dir.resolve().parent
+    if store is None:
+        store = run_dir.resolve().parent
+        store = store.relative_to(Path.cwd()) if store.is_relative_to(Path.cwd()) else store
     check_store(store)
     if is_virtual(run_dir):
         from fencepost.harness.cli.commands.virtual_runs import shrink_application
 
-        return shrink_application(run_dir, store, rule, budget, as_json, options["runs_application"])
+        return shrink_application(
+            run_dir, store, rule, budget, as_json, options["runs_application"], options["verbose"]
+        )
     shared.refuse(["runs_application"], "use it with a run in virtual time")
     with Progress() as watch:
         shrunk = shrink_run(run_dir, store, rule, budget / 1_000_000, shrink_output.progress_callback(watch), jobs)
-    output.print_json(shrunk.to_data()) if as_json else shrink_output.print_shrunk(shrunk)
+    output.print_json(shrunk.to_data()) if as_json else shrink_output.print_shrunk(shrunk, options["verbose"])
     output.warn_unstored([shrunk.unstored])
     return EXIT_VALID
 

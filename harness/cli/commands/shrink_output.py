@@ -1,14 +1,16 @@
 """The output of `fencepost shrink`: progress, then the minimal failure."""
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from fencepost.harness.runs.run import report
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
 from fencepost.harness.terminal import output
+from fencepost.harness.terminal.failure import Failure
+from fencepost.harness.terminal.screen import DETAIL, USEFUL, Screen
 from fencepost.harness.text.fault_words import scheduled_fault_words
-from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import shape_words
 from fencepost.histories.durations import clock, duration, rounded_duration
 from fencepost.histories.plurals import count
@@ -44,35 +46,41 @@ def sizes(before: Size, after: Size) -> str:
     )
 
 
-def print_shrunk(shrunk: Shrunk) -> None:
-    """Print the minimal failure: its size, faults, operations and violation, and the replay command."""
-    page = Printer()
+def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
+    """Print the minimal failure."""
+    screen = Screen(verbose=verbose)
+    screen.heading(("INVALID", output.COLOURS["invalid"]), f"  {shrunk.rule}")
+    failure_of(shrunk).add_to(screen)
+    screen.show("invalid")
+
+
+def failure_of(shrunk: Shrunk) -> Failure:
+    """Return the minimal failure. If it could not be stored, it has no command."""
+    violation = next(one for one in report(shrunk.result)["violations"] if one["rule"] == shrunk.rule)
+    directory = shrunk.result.run_directory
+    replay = None if directory is None else output.replay_line(str(directory))
+    return Failure(violation, (), replay, directory, partial(_add_size, shrunk))
+
+
+def _add_size(shrunk: Shrunk, screen: Screen) -> None:
+    """Add the size of the minimal failure, its faults and its operations."""
     spec = shrunk.result.spec
-    page.listed(
-        "shrunk", [f"{sizes(shrunk.before, shrunk.after)}   ({count(shrunk.runs, 'run')}, {clock(shrunk.elapsed_s)})"]
-    )
+    effort = f"   ({count(shrunk.runs, 'run')}, {clock(shrunk.elapsed_s)})" if screen.verbose else ""
+    screen.listed("shrunk", [sizes(shrunk.before, shrunk.after) + effort])
     if shrunk.interrupted:
-        page.line("  interrupted: this is the smallest failure found so far", style="yellow")
+        screen.listed("shrunk", ["interrupted: this is the smallest failure found so far"], style="yellow")
     elif not shrunk.finished:
-        page.line("  the time limit was reached: a larger --budget may give a smaller failure", style="yellow")
-    page.line(
-        f"  {shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
-        + (", constant latencies" if spec.steady else "")
-    )
-    for fault in spec.faults or ():
-        description = scheduled_fault_words(fault, spec.faults or ()) + _trigger(fault)
-        page.line(f"  {_when(fault):>12}  {description}", hang=16)
+        screen.listed("shrunk", ["the time limit was reached: a larger --budget may give less"], style="yellow")
+    nodes = f"{shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
+    screen.listed("shrunk", [nodes + (", constant latencies" if spec.steady else "")], DETAIL)
+    faults = spec.faults or []
+    lines = [f"{_when(fault)}: {scheduled_fault_words(fault, faults)}{_trigger(fault)}" for fault in faults]
+    screen.listed("faults", lines, USEFUL + 0.45, hang=2)
     operations = spec.workload or []
-    for operation in operations[:MAX_OPERATIONS]:
-        description = f"client {operation['client']}: {operation['f']}{_rest(operation)}"
-        page.line(f"  {_when(operation):>12}  {description}", hang=16)
+    lines = [f"{_when(one)}: client {one['client']}: {one['f']}{_rest(one)}" for one in operations[:MAX_OPERATIONS]]
     if len(operations) > MAX_OPERATIONS:
-        page.line(f"  and {count(len(operations) - MAX_OPERATIONS, 'more operation')} (spec.json has them)")
-    violations = report(shrunk.result)["violations"]
-    output.print_violation(page, next(one for one in violations if one["rule"] == shrunk.rule))
-    if shrunk.result.run_directory is not None:
-        output.print_replay_lines(page, output.replay_line(str(shrunk.result.run_directory)), explains=True)
-        output.print_report_line(page, shrunk.result.run_directory)
+        lines.append(f"and {count(len(operations) - MAX_OPERATIONS, 'more operation')} (spec.json has them)")
+    screen.listed("clients", lines, DETAIL + 0.8, hang=2)
 
 
 def _when(record: dict[str, Any]) -> str:

@@ -10,16 +10,18 @@ from typing import Any
 
 import click
 
+from fencepost.harness.application import summary
 from fencepost.harness.application.plan import Plan
 from fencepost.harness.application.reduction import Attempt, reduce_failure
-from fencepost.harness.cli.commands.application_output import print_reduced
+from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.cli.commands.application_output import add_reduced, shrunk_data
 from fencepost.harness.cli.options import remark
 from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.runs import replay as replays
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.terminal import output, replay_output
 from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.text.printer import Printer
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.virtual.stored_command import StoredCommand, read_command
 from fencepost.harness.virtual.supervisor import LeftDebugger
 from fencepost.harness.virtual.virtual_time import VirtualTime
@@ -33,7 +35,9 @@ _COMMANDS = ("exec", "client")
 _NO_COMMAND = "it has no command: it is of a test, of real time or of --no-records, or its command line held a secret"
 
 
-def replay_application(run_dir: Path, at: str | None, as_json: bool, debugs: bool, may_run: bool) -> int | None:
+def replay_application(
+    run_dir: Path, at: str | None, as_json: bool, debugs: bool, may_run: bool, verbose: bool
+) -> int | None:
     """Run the application again, and return the exit code. Return None if only its recording may be replayed."""
     if at is not None and not debugs:
         raise InputError("--run-application: with --at, use it with --pdb")
@@ -47,11 +51,11 @@ def replay_application(run_dir: Path, at: str | None, as_json: bool, debugs: boo
         time_us = _violation_us(run_dir) if at in (None, "violation") else read_duration(at or "")
         return _with_plan(command, lambda plan, time: _debug(plan, time, command, time_us))
     directory = run_dir.resolve()
-    return _with_plan(command, lambda plan, time: _compare(plan, time, command, directory, as_json))
+    return _with_plan(command, lambda plan, time: _compare(plan, time, command, directory, as_json, verbose))
 
 
 def shrink_application(
-    run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, may_run: bool
+    run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, may_run: bool, verbose: bool
 ) -> int:
     """Repeat and shrink a stored failure, one run at a time. Return the exit code."""
     broken = [violation["rule"] for violation in replays.stored_results(run_dir).get("violations", [])]
@@ -69,8 +73,12 @@ def shrink_application(
         if as_json:
             output.print_json(asdict(reduced))
         else:
-            print_reduced(page := Printer(), reduced)
-            output.print_replay_lines(page, output.replay_line(str(reduced.run_directory)), explains=True)
+            screen, data = Screen(verbose=verbose), shrunk_data(reduced, None)
+            if data is not None and reduced.returned:
+                summary.add_result(screen, data)
+            add_reduced(screen, reduced)
+            output.add_commands(screen, output.replay_line(str(reduced.run_directory)), reduced.run_directory, True)
+            screen.show("invalid")
         return EXIT_VALID if reduced.returned else EXIT_UNKNOWN
 
     return _with_plan(command, shrink)
@@ -113,7 +121,7 @@ def _with_plan(command: StoredCommand, use: Callable[[Plan, VirtualTime], int]) 
         return int(stored.invoke(context))
 
 
-def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Path, as_json: bool) -> int:
+def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Path, as_json: bool, verbose: bool) -> int:
     with Progress() as watch:
         result = plan.run(command.run._replace(is_quiet=True), watch)
         compared = replays.replay(run_dir, watch, result.run)
@@ -127,15 +135,21 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
         own = {"verdict": verdict, "identical": where is None, "application": again}
         output.print_json(replay_output.replay_data(compared) | own)
         return EXIT_CODES[verdict]
-    page = Printer()
+    screen = Screen(verbose=verbose)
     if where is None:
-        replay_output.print_replay(compared)
+        replay_output.add_comparison(screen, compared)
     else:
-        page.line(("different", "bold red"), f"  {where}", hang=11)
+        screen.heading(("different", "bold red"), f"  {where}", hang=11)
         causes = ["the application's code has changed since this run was stored"] * is_changed
-        page.listed("note", [*causes, *filter(None, [replays.SINCE.get(compared.model)])], 2)
-    result.print(page)
+        screen.listed("note", [*causes, *filter(None, [replays.SINCE.get(compared.model)])])
+    _show(screen, result)
     return EXIT_CODES[verdict]
+
+
+def _show(screen: Screen, result: ApplicationResult) -> None:
+    result.add_rows(screen)
+    summary.add_stored(screen, result.data)
+    screen.show(result.verdict)
 
 
 def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) -> int:
@@ -147,7 +161,7 @@ def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) 
     if not time.observed.has_debugged:
         ended = seconds(result.run.header["application"]["ended_us"])
         raise InputError(f"--at: none of the application's own code ran after {seconds(time_us)}; it ended at {ended}")
-    result.print(Printer())
+    _show(Screen(), result)
     return EXIT_VALID
 
 

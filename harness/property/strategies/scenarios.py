@@ -19,15 +19,15 @@ from fencepost.nemesis.core.faults import Fault
 _BEGINNINGS = [(is_fault, pause_us) for pause_us in (10_000, 0, 30_000, 100_000, 300_000) for is_fault in (False, True)]
 
 
-class Scenario(NamedTuple):
-    """The faults and the workload of a run: `cluster.run(*scenario)`."""
+class FaultsAndWorkload(NamedTuple):
+    """The faults and the workload of a run: `cluster.run(*case)`."""
 
     faults: list[Fault]
     workload: list[ClientOperation]
 
 
 @st.composite
-def scenarios(
+def faults_and_workloads(
     draw: st.DrawFn,
     mode: str = "kraft",
     clients: int = SHAPE.clients,
@@ -37,13 +37,13 @@ def scenarios(
     kinds: Sequence[str] | None = None,
     functions: Sequence[str] = USUAL,
     max_size: int = 10,
-) -> Scenario:
+) -> FaultsAndWorkload:
     """Generate a sequence of up to `max_size` faults and bursts of operations. A fault can overlap later steps.
 
     `faults` and `operations` document the other arguments.
     """
     duration_us, at_us = read_duration(duration), BEGIN_US
-    scenario = Scenario([], [])
+    case = FaultsAndWorkload([], [])
     fault = fault_at(st.just(BEGIN_US), mode, duration_us, topics, kinds)
     burst = bursts(operation_at(BEGIN_US, clients, brokers, topics, functions))
     kinds_of_step: tuple[st.SearchStrategy[Fault | list[ClientOperation]], ...] = (burst, fault)
@@ -53,10 +53,10 @@ def scenarios(
         if at_us >= duration_us:
             break
         if isinstance(step, Fault):
-            scenario.faults.append(later(step, at_us - BEGIN_US))
+            case.faults.append(later(step, at_us - BEGIN_US))
         else:
-            scenario.workload.extend(
+            case.workload.extend(
                 ClientOperation({**operation, "at_us": operation["at_us"] + at_us - BEGIN_US}) for operation in step
             )
-            at_us = scenario.workload[-1]["at_us"]
-    return Scenario(numbered(scenario.faults), scenario.workload)
+            at_us = case.workload[-1]["at_us"]
+    return FaultsAndWorkload(numbered(case.faults), case.workload)

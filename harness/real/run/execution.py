@@ -117,7 +117,7 @@ def execute(
         observer.start()
         clients.start()
         if isinstance(clients, Script):
-            watch.begin("running the scenario")
+            watch.begin("reproducing the flaw")
         else:
             watch.begin("injecting faults", "seconds", spec.duration_us / 1_000_000)
         wait(healed.is_set, spec.duration_us + _LATE_HEAL_US)

@@ -60,6 +60,9 @@ class RealRunSpec:
             for name, value in self.setup.items()
             if value is not None
             for one in (value if isinstance(value, list) else [value])
-            for word in (f"--{name.replace('_', '-')}", *([] if one is True else [str(one)]))
+            for word in (
+                "--flaw" if name == "scenario" else f"--{name.replace('_', '-')}",
+                *([] if one is True else [str(one)]),
+            )
         ]
         return shlex.join(["fencepost", "real", self.target, *options, *(() if self.is_scenario else ("--schedule",))])

@@ -93,13 +93,13 @@ def test_run_and_campaign_print_skipped_faults(fencepost: Command, tmp_path: Pat
     _, printed, _ = fencepost("run", "--seed", 1, *options)
     lines = [line for line in printed.splitlines() if "fault " in line and ":" in line and "unknown" not in line]
     assert lines == [
-        "skipped    fault 1 pause at 2.5 s: node 1 is down already",
-        "           fault 2 kill: broker.truncated was not hit 300 times from 2 s on in the fault period",
+        "  skipped   fault 1 pause at 2.5 s: node 1 is down already",
+        "            fault 2 kill: broker.truncated was not hit 300 times from 2 s on in the fault period",
     ]
     _, printed, _ = fencepost("run", "--seed", 1, *options, "--json")
     assert [(skip["fault"], skip["time_us"]) for skip in json.loads(printed)["skipped"]] == [(1, 2_500_000), (2, None)]
     _, printed, _ = fencepost("campaign", "--seeds", 1, "--first", 1, "--jobs", 1, *options)
-    assert "skipped    1 x the node is down already (pause 1)" in printed.splitlines()
+    assert "skipped 1 x the node is down already (pause 1)" in " ".join(printed.split())
 
 
 def test_only_a_few_skipped_faults_are_printed(fencepost: Command, tmp_path: Path) -> None:
@@ -107,7 +107,7 @@ def test_only_a_few_skipped_faults_are_printed(fencepost: Command, tmp_path: Pat
     path.write_text(json.dumps([_SCHEDULE[0], *_SCHEDULE[1:2] * 7]))
     _, printed, _ = fencepost("run", "--seed", 1, "--schedule", path, "--duration", "4s", "--store", tmp_path / "store")
     assert printed.count("node 1 is down already") == 3
-    assert "           and 4 more faults (--verbose shows all)" in printed.splitlines()
+    assert " and 4 more faults (--verbose shows all)\n" in printed
 
 
 def test_nothing_is_printed_without_skipped_faults(fencepost: Command, tmp_path: Path) -> None:

@@ -29,6 +29,23 @@ def test_help(fencepost):
         assert f"  {command} " in out
 
 
+def test_the_help_groups_every_command_by_goal_with_an_example(fencepost):
+    groups = [group.splitlines() for group in fencepost("--help")[1].split("\n\n")[2:-1]]
+    assert [group[0] for group in groups] == [
+        "Test my application or client:",
+        "Assess my cluster:",
+        "Search for protocol bugs:",
+        "Check a history:",
+        "Understand a failure:",
+    ]
+    assert [line.split()[0] for group in groups for line in group[1:] if "$" not in line] == list(entry.cli.commands)
+    for group in groups:
+        name, *arguments = group[-1].removeprefix("  $ fencepost ").split()
+        assert any(line.startswith(f"  {name} ") for line in group)
+        flags = {flag for option in entry.cli.commands[name].params for flag in option.opts}
+        assert {word for word in arguments if word.startswith("--")} <= flags
+
+
 def test_the_bare_command_is_the_help(fencepost):
     assert fencepost() == fencepost("--help")
 

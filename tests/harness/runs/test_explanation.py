@@ -133,7 +133,7 @@ def test_the_terminal_the_debugger_and_the_page_have_the_same_steps(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     command = in_process(monkeypatch, capsys)
-    _, printed, _ = command("bugs", "replay", "KAFKA-14616", "--store", tmp_path)
+    _, printed, _ = command("bugs", "replay", "KAFKA-14616", "--store", tmp_path, "--verbose")
     (directory,) = tmp_path.glob("kraft-*")
     steps = json.loads((directory / "results.json").read_text())["violations"][0]["steps"]
     chain = " ".join(" ".join([f"{number}. {step['words']}", *step["remarks"]]) for number, step in enumerate(steps, 1))

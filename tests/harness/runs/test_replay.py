@@ -86,13 +86,13 @@ def test_after_the_model_has_changed_the_stored_run_is_shown(
     run_directory: Path, stored: Stored, command: Command, model: str, said: str, spec: dict[str, Any], why: str
 ) -> None:
     directory, violations = stored(model, **spec), read_json(run_directory / "results.json")["violations"]
-    code, out, err = command("replay", directory)
+    code, out, err = command("replay", directory, "--verbose")
     first, *rest = out.splitlines()
     assert (code, err) == (2, "")
     assert first.startswith(said + why)
     assert rest[0].startswith(f"stored   INVALID  {violations[0]['rule']}")
     assert "broker 1 was without power from 0.900 s to 1.000 s" in out
-    assert "events that violated the first rule\n" in out
+    assert "\n  events  " in out
     data = json.loads(command("replay", directory, "--json")[1])
     assert (data["verdict"], data["identical"]) == ("unknown", False)
     assert data["violations"] == violations

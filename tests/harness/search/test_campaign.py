@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import pool_tasks
 import pytest
-from locations import ROOT
 
 from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.cli.commands import campaigns as commands
@@ -84,15 +83,15 @@ def test_the_seed_that_broke_a_sought_rule_is_printed_in_full(config, capsys):
     campaign.outcomes[14] = late
     campaign_output.print_campaign(campaign)
     text = capsys.readouterr().out
-    assert "INVALID  ElectionSafety  2 seeds\n  ElectionSafety at 1.500 s\n    seed 14 is bad\n" in text
-    assert "    other violations  LogMatching, WeakIsr\n  seed 14\n    replay" in text
+    assert "\n  ElectionSafety at 1.500 s: seed 14 is bad\n" in text
+    assert "  replay   fencepost replay store/kraft-14\n" in text
 
 
 def test_a_hunt_that_catches_nothing_says_so(config, capsys):
     hunt = replace(config, spec=RunSpec(seed=0, bugs=("KAFKA-1211",)), sought=("WeakIsr",))
     campaign = run_campaign(replace(hunt, first=6, seeds=3, until_failure=True), quiet)
     assert (campaign.verdict, campaign.found(), campaign.stopped) == ("invalid", [], None)
-    campaign_output.print_end(campaign, {})
+    campaign_output.print_campaign(campaign)
     assert "INVALID: 1 of 3 runs broke a rule (ElectionSafety): KAFKA-1211 was not caught." in capsys.readouterr().out
 
 
@@ -185,7 +184,7 @@ def test_a_disk_that_is_full_at_the_end_costs_the_summary_only(config, monkeypat
     campaign = run_campaign(replace(config, first=6), quiet)
     assert (campaign.verdict, campaign.summary, campaign.unstored) == ("invalid", None, ["store: no space"])
     campaign_output.print_campaign(campaign, verbose=True)
-    assert f"digest     {campaign.digest}\n" in capsys.readouterr().out
+    assert f" {campaign.digest}\n" in capsys.readouterr().out
 
 
 def test_runs_that_could_not_be_stored_are_reported_in_one_line(config):
@@ -206,18 +205,25 @@ def test_the_text_of_a_campaign(config, capsys):
     campaign = run_campaign(replace(config, first=4, seeds=20), quiet)
     campaign_output.print_campaign(campaign)
     text = capsys.readouterr().out
-    assert text.startswith("INVALID: 3 of 20 runs broke a rule")
-    assert re.search(r"^runs +20/20 seeds in 0:\d\d; kraft, 3 controllers, 3 brokers, 15 s each$", text, re.MULTILINE)
-    assert "tolerated  1 expected loss: last-replica-standing (--verbose shows more)\n" in text
-    assert "never" not in text
-    assert "INVALID  ElectionSafety  2 seeds" in text
-    assert "    seed 7 is bad\n    because  broker 1 was paused\n    other violations  LogMatching\n" in text
-    replay = "fencepost replay store/kraft-7"
-    assert f"  seed 7\n    replay   {replay}\n    explain  fencepost debug store/kraft-7\n" in text
-    assert "  seed 14\n    replay   fencepost replay store/kraft-14\n" in text
-    assert "UNKNOWN  seed 5: its worker process died (killed by SIGKILL)" in text
-    assert "replay   fencepost run --mode kraft --seed 5\n" in text
-    assert "1 worker died; new ones took over" in text
+    assert text.splitlines() == [
+        "INVALID: 3 of 20 runs broke a rule (ElectionSafety and WeakIsr).",
+        "  ElectionSafety at 1.500 s: seed 7 is bad",
+        "  because  broker 1 was paused",
+        "  replay   fencepost replay store/kraft-7",
+        "  debug    fencepost debug store/kraft-7",
+        "  failed   seeds 7 and 14",
+        "  WeakIsr in seed 21",
+        "    seed 21 is bad",
+        "  replay   fencepost replay store/kraft-21",
+        "  unknown  seed 5: its worker process died (killed by SIGKILL)",
+        "  replay   fencepost run --mode kraft --seed 5",
+        "1 worker died; new ones took over",
+    ]
+    campaign_output.print_campaign(campaign, verbose=True)
+    text = " ".join(capsys.readouterr().out.split())
+    assert re.search(r"runs 20/20 seeds in 0:\d\d; kraft, 3 controllers, 3 brokers, 15 s each", text)
+    assert "seed 7 also broke LogMatching" in text
+    assert "seed 14 fencepost replay store/kraft-14" in text
     assert f"1 of {len(kinds_of('kraft'))} kinds of fault, 19 controller failovers" in text
 
 
@@ -227,7 +233,7 @@ def test_verbose_prints_coverage_gaps_and_each_expected_loss(config, capsys):
     text = capsys.readouterr().out
     assert "tolerated  last-replica-standing: seed 4: 1 record\n" in text
     assert "         faults never injected: " in text
-    assert f"digest     {campaign.digest}\nsummary    {campaign.summary}\n" in text
+    assert f"  digest     {campaign.digest}\n  summary    {campaign.summary}\n" in text
 
 
 @pytest.mark.parametrize(
@@ -248,14 +254,12 @@ def test_verbose_prints_coverage_gaps_and_each_expected_loss(config, capsys):
         (6, 2, "INVALID: 1 of 2 runs broke a rule (ElectionSafety).", "fencepost debug store/kraft-7"),
     ],
 )
-def test_the_verdict_comes_first_and_the_next_step_last(config, capsys, first, seeds, said, command):
+def test_the_verdict_comes_first_and_a_command_follows(config, capsys, first, seeds, said, command):
     campaign = run_campaign(replace(config, first=first, seeds=seeds), quiet)
     campaign_output.print_campaign(campaign)
-    campaign_output.print_end(campaign, {})
-    verdict, *between, shown, reading = capsys.readouterr().out.splitlines()
-    assert (verdict, shown) == (said, f"  {command}")
-    assert (between[-3] == said) == said.startswith("INVALID")
-    assert (ROOT / reading.partition("source tree: ")[2]).exists()
+    verdict, *others = capsys.readouterr().out.splitlines()
+    assert verdict == said
+    assert [line for line in others if line.endswith(f"  {command}")]
 
 
 def test_progress_shows_how_many_runs_are_done_and_failed(config):

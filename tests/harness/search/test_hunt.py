@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pool_tasks
 import pytest
@@ -74,7 +75,11 @@ def hunt(fencepost, monkeypatch, tmp_path):
 
     def shrunk(campaign, *_):
         rule = campaign.config.sought[0]
-        return {rule: Shrunk(rule, None, Size(9, 800, 6, 30), Size(1, 20, 4, 5), 50, 1.0, True)}
+        return {
+            rule: Shrunk(
+                rule, SimpleNamespace(run_directory=None), Size(9, 800, 6, 30), Size(1, 20, 4, 5), 50, 1.0, True
+            )
+        }
 
     def call(*more, search=lambda bug_id: None, shrinks=shrunk):
         def campaign(order, *_, **__):

@@ -65,7 +65,7 @@ def test_the_output_lists_every_seed_although_few_are_kept(config, capsys):
     assert len(read_json(campaign.summary)["seeds"]) == 1500
     campaign_output.print_campaign(campaign)
     text = capsys.readouterr().out
-    assert all(words in text for words in ("ElectionSafety  150 seeds", "and 140 more seeds", "1,350 expected losses"))
+    assert all(words in text for words in ("150 of 1,500 runs", "seeds 10, 20, ", " 100 and 140 more"))
     assert not list(config.store.glob("*.journal"))
 
 

@@ -257,8 +257,8 @@ def test_an_interrupt_before_the_first_try_goes_on_to_the_next_failure(failing, 
 def test_the_command_prints_the_minimal_failure(fencepost, shrunk, tmp_path):
     code, out, _ = fencepost("shrink", shrunk.result.run_directory, "--store", tmp_path)
     assert code == 0
-    assert out.startswith("shrunk   ")
-    assert f"{RULE} at" in out
+    assert out.startswith(f"INVALID  {RULE}\n")
+    assert "\n  shrunk   " in out
     assert f"fencepost replay {tmp_path}" in out
 
 

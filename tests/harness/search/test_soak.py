@@ -193,7 +193,7 @@ def test_the_command_prints_the_totals(session, monkeypatch, capsys, tmp_path):
 
 @pytest.mark.parametrize(
     ("last", "code", "words"),
-    [(4, 2, "tolerated  1 expected loss: last-replica-standing"), (7, 1, "INVALID  ElectionSafety  1 seed")],
+    [(4, 2, "tolerated  1 expected loss: last-replica-standing"), (7, 1, "ElectionSafety at 1.500 s: seed 7 is bad")],
 )
 def test_the_results_of_an_interrupted_batch_are_printed(session, monkeypatch, capsys, tmp_path, last, code, words):
     def interrupting(*_):

@@ -61,7 +61,7 @@ class ScenarioTarget(KafkaTarget):
         self._scenario, self._is_control = SCENARIOS[name], is_control
         shape, choice = self._scenario.shape, self._scenario.choice
         if choice.consumer and release_of(class_path).startswith(("2.", "3.")):
-            raise InputError(f"--scenario {name}: needs Kafka 4.0 or later")
+            raise InputError(f"--flaw {name}: needs Kafka 4.0 or later")
         super().__init__("kraft", shape, class_path, _SETTINGS, {}, _PRODUCER, 0, setup, choice)
         self._load = choice.header
 

@@ -1,0 +1,105 @@
+"""The rows that tell the result of an application. data: as `exec --json` prints it, and as it is stored."""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from fencepost.checkers.kafka.application.checker import Application
+from fencepost.checkers.kafka.client_library.checker import ClientLibrary
+from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
+from fencepost.harness.analysis.coverage import checked_words
+from fencepost.harness.terminal import output
+from fencepost.harness.terminal.screen import ALWAYS, DETAIL, USEFUL, Screen
+from fencepost.harness.terminal.violations import add_details
+from fencepost.histories.plurals import count
+
+#: A run has one of these.
+OWN_CHECKERS = (Application.name, ClientLibrary.name)
+#: The fields of `application` that `totals_words` adds up, each with its name in `Coverage.checked`.
+TOTALS = {
+    "acknowledged": "records",
+    "commits": "offset_commits",
+    "transactions_committed": "transactions_committed",
+    "transactions_aborted": "transactions_aborted",
+}
+#: How many of the lines that the application printed last are shown again.
+_OUTPUT_LINES = 5
+
+
+def shown_violations(data: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Return the violations without the steps of the cluster, where the message has the application's cause."""
+    hidden: dict[str, Any] = {"steps": [], "because": []}
+    return [one | hidden if one["checker"] == Application.name else one for one in data["violations"]]
+
+
+def details(data: Mapping[str, Any]) -> list[str]:
+    """Return the keys of the violations' records, and the end of the commands' output, each as "label: line"."""
+    violations, about = data["violations"], data["application"]
+    with_keys = [one for one in violations if one.get("keys")][: output.MAX_SHOWN]
+    # Python underlines the lines of a traceback.
+    printed = [line for line in about["output"] if line.strip(" ^~")] if violations or about["failures"] else []
+    return [
+        *("keys: " + f"{one['rule']}: " * (len(violations) > 1) + ", ".join(one["keys"]) for one in with_keys),
+        *(f"verify: {line}" for one in violations for line in one.get("output", ())),
+        *(f"output: {line}" for line in printed[-_OUTPUT_LINES:]),
+    ]
+
+
+def without_checker(gap: str) -> str:
+    """Return a gap without the name of the checker, if that is the one for the user's code."""
+    checker, _, words = gap.partition(": ")
+    return words if checker in OWN_CHECKERS else gap
+
+
+def totals_words(runs: Iterable[Mapping[str, Any]]) -> str:
+    """Return the records, offset commits and transactions of all runs. Each run has the fields of `TOTALS`."""
+    totals = Counter[str]()
+    for run in runs:
+        totals.update({name: run.get(field, 0) for field, name in TOTALS.items()})
+    return checked_words(totals)
+
+
+def add_result(screen: Screen, data: Mapping[str, Any]) -> None:
+    """Add the verdict with its cause, and what was checked."""
+    about, verdict = data["application"], data["verdict"]
+    # A scenario's own gap says more than that of its faults.
+    gaps = [
+        without_checker(gap)
+        for gap in data["evidence"]["gaps"]
+        if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))
+    ]
+    # All other gaps follow from that.
+    gaps = [about["unsupported"]] if about["unsupported"] else gaps
+    shown = {
+        "violations": data["violations"] if screen.verbose else shown_violations(data),
+        "evidence": {**data["evidence"], "gaps": gaps},
+        "checkers": [one for one in data["checkers"] if one["checker"] not in OWN_CHECKERS],
+    }
+    output.add_verdict(screen, {**data, **shown})
+    add_details(screen, details(data))
+    said = {line for line in about["refusals"] if any(line.partition(": ")[2] in gap for gap in gaps)}
+    output.add_caveats(screen, verdict, "note", [note for note in about["notes"] if note not in said])
+    with screen.verbose_if(verdict == "invalid"):
+        add_not_checked(screen, [about])
+    lost, has_failed = about["unacknowledged_batches"], verdict == "invalid"
+    totals = totals_words([about]) + (f"; {count(lost, 'batch')} without acknowledgement" if lost else "")
+    screen.listed("checked", [totals], DETAIL if has_failed else ALWAYS)
+    screen.listed("checked", ["; ".join(about["checked"]) or "nothing"], DETAIL if has_failed else USEFUL + 0.7)
+    restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
+    screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], USEFUL + 0.6)
+
+
+def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
+    """Add what none of the runs has checked. Each has the field `not_checked`."""
+    never = [
+        one for run in runs[:1] for one in run["not_checked"] if all(one in other["not_checked"] for other in runs)
+    ]
+    screen.caveats("not checked", ["; ".join(never)] if never else [])
+
+
+def add_stored(screen: Screen, data: Mapping[str, Any]) -> None:
+    """Add the commands for a stored run, and say if it has the application's records."""
+    if data["run_directory"] is not None:
+        holds = ["with the application's records; --no-records leaves them out"]
+        screen.listed("stored", holds if data["application"]["has_records"] else [], USEFUL + 0.55)
+        output.add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))

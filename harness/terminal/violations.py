@@ -1,0 +1,68 @@
+"""The rows of a violation: what happened, the steps that led to it, and what the experiments showed."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from fencepost.harness.analysis.causes.steps import HANDLING
+from fencepost.harness.analysis.sentences import without_needless_topic_ids
+from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Row, Screen
+from fencepost.harness.text.words import joined
+from fencepost.histories.durations import seconds
+
+#: The label and the rank of each outcome of an experiment.
+_OUTCOMES = {"passes": ("passes", USEFUL), "fails": ("fails", VERBOSE), "fails otherwise": ("differs", VERBOSE)}
+
+
+def rules(violations: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Return the violated rules, each once, in the order of their first violation."""
+    return list(dict.fromkeys(violation["rule"] for violation in violations))
+
+
+def add_message(screen: Screen, violation: Mapping[str, Any], rank: float = ALWAYS) -> Row:
+    """Add the rule and what happened."""
+    message, when = without_needless_topic_ids(violation["message"]), seconds(violation["time_us"])
+    when = "" if when in message else f" at {when}"
+    return screen.heading((f"  {violation['rule']}", "bold"), f"{when}: {message}", hang=4, rank=rank)
+
+
+def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
+    """Add the steps to a violation, each with its remarks, then the experiments and where the runs part."""
+    if "steps" not in violation:  # an earlier version stored it
+        screen.listed("because", violation.get("because", ()), IMPORTANT)
+    _add_steps(screen, violation.get("steps", ()))
+    for outcome, (label, rank) in _OUTCOMES.items():
+        experiments = [one for one in violation.get("experiments", ()) if one["outcome"] == outcome]
+        breaks = [f": breaks {joined(one['rules'])}" if label == "differs" else "" for one in experiments]
+        screen.listed(
+            label, [one["change"] + more for one, more in zip(experiments, breaks, strict=True)], rank, hang=2
+        )
+    if parting := violation.get("parting"):
+        lines = [f"at {seconds(parting['time_us'])} from the run {parting['run']}"]
+        lines += [f"only here: {line}" for line in parting["failing"][:1]]
+        lines += [f"only there: {line}" for line in parting["passing"][:1]]
+        screen.listed("parts", lines, VERBOSE, hang=2)
+
+
+def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
+    """If room is short, the last mistake and the faults come first, then the other steps from the latest on."""
+    mistakes = [step for step in steps if step["kind"] == "contrary"]
+    for number, step in enumerate(steps, 1):
+        is_mistake, is_last_mistake = step["kind"] == "contrary", bool(mistakes) and step is mistakes[-1]
+        place = number / (len(steps) + 1) / 10
+        rank = IMPORTANT + place + (0.6 if is_last_mistake else 0.3 if step["kind"] == "fault" else 0)
+        row = screen.listed("because", [f"{number}. {step['words']}"], rank, hang=3)
+        first = next((remark for remark in step["remarks"] if not remark.startswith(HANDLING)), None)
+        for remark in step["remarks"]:
+            rank = (USEFUL + 0.5 if is_mistake and remark is first else DETAIL + 0.5) + place
+            rank = IMPORTANT + 0.5 if is_last_mistake and remark is first else rank
+            screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
+
+
+def add_details(screen: Screen, details: Iterable[str]) -> None:
+    """Add the details of an application's failure. Each is "label: line"; all but `keys` are a program's output."""
+    by_label: dict[str, list[str]] = {}
+    for detail in details:
+        label, _, line = detail.partition(": ")
+        by_label.setdefault(label, []).append(line)
+    for label, lines in by_label.items():
+        (screen.listed if label == "keys" else screen.quote)(label, lines, IMPORTANT + 0.9)

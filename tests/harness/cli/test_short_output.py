@@ -1,0 +1,121 @@
+"""At 80 columns, a valid result takes ten lines at most, and a failure is told once, on one screen."""
+
+import re
+import sys
+
+import pytest
+from command_line import in_process
+
+ONE_SEED = ("--seeds", 1, "--jobs", 1, "--duration", "2s")
+PRODUCER = """\
+import asyncio, os, sys
+from aiokafka import AIOKafkaProducer
+
+async def main():
+    servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
+    async with AIOKafkaProducer(bootstrap_servers=servers, enable_idempotence=sys.argv[1] != "plain") as producer:
+        for number in range(8):
+            await producer.send_and_wait("orders", b"%d" % number)
+            await asyncio.sleep(1)
+    if sys.argv[1] == "crash":
+        raise KeyError("no such customer")
+
+asyncio.run(main())
+"""
+
+
+@pytest.fixture
+def lines(monkeypatch, capsys, tmp_path):
+    """Runs a command, checks its exit code and the size of its output, and gives that without line breaks."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "80")
+    (tmp_path / "app.py").write_text(PRODUCER)
+    fencepost = in_process(monkeypatch, capsys)
+
+    def call(code, most, *arguments):
+        found, out, err = fencepost(*arguments)
+        assert found == code, out + err
+        assert sum(len(line) // 81 + 1 for line in out.splitlines()) <= most, out
+        return " ".join(out.split())
+
+    return call
+
+
+def virtual(how, *options):
+    pytest.importorskip("aiokafka")
+    return ("exec", "--virtual-time", "--topic", "orders", *options, "--", sys.executable, "app.py", how)
+
+
+def test_a_valid_run_says_what_was_checked_and_what_was_not(lines):
+    run = ("run", "--workload", "transactions", "--duration", "2s", "--topic-config", "cleanup.policy=compact")
+    out = lines(0, 10, *run)
+    assert re.search(
+        r"checked [1-9]\d* records, \d+ offset commits?, \d+ transactions \([1-9]\d* committed, \d+ ab", out
+    )
+    assert "not modelled (accepted, without effect): cleanup.policy" in out.partition(" checked ")[0]
+    lines(0, 10, "replay")
+
+
+def test_generated_settings_and_skipped_faults_need_verbose(lines):
+    run = ("run", "--seed", 7, "--duration", "2s")
+    short, whole = lines(0, 10, *run), lines(0, 500, *run, "--verbose")
+    for words in ("chosen by the seed", " digest "):
+        assert (words in short, words in whole) == (False, True)
+    assert "skipped" not in short
+
+
+def test_a_valid_campaign(lines):
+    assert re.search(r"checked [1-9]\d* records", lines(0, 10, "campaign", "--mode", "zk", *ONE_SEED))
+
+
+def test_a_campaign_tells_its_failure_once_and_shrunk(lines):
+    bug = ("--schedule", "zombie-controller", "--bug", "ZOMBIE-CTRL")
+    out = lines(1, 23, "campaign", *bug, "--seeds", 1, "--jobs", 1, "--budget", "0s")
+    assert (out.count("It must refuse this request"), out.count("INVALID"), out.count(" replay fencepost")) == (1, 1, 1)
+    assert re.search(r"because .* shrunk .* replay fencepost replay store/\S+-shrunk debug ", out)
+
+
+def test_a_valid_application(lines):
+    out = lines(0, 10, *virtual("idempotent", "--schedule", "lost-ack"))
+    assert "checked 8 records, 0 offset commits" in out
+    assert "checked 8 records" in lines(0, 10, "replay")
+
+
+def test_a_traceback_in_a_campaign_keeps_its_lines(lines):
+    out = lines(2, 23, *virtual("crash", "--runs", 1))
+    assert re.search(r"app.py\", line 11, in main raise KeyError\(\"no such customer\"\) KeyError: 'no such", out)
+    assert out.count("output") == 1
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("mode", ["kraft", "zk", "migration"])
+def test_runs_of_the_default_length(lines, mode):
+    for seed in (1, 2):
+        lines(0, 10, "run", "--mode", mode, "--seed", seed)
+
+
+@pytest.mark.soak
+@pytest.mark.explains
+@pytest.mark.parametrize("bug", ["KAFKA-1211", "KAFKA-13127", "KAFKA-16147", "KIP-380-A"])
+def test_known_bugs(lines, bug):
+    assert " because " in lines(1, 23, "bugs", "replay", bug)
+    assert lines(0, 23, "shrink", "--budget", "1s", "--jobs", 1).startswith("INVALID")
+
+
+@pytest.mark.soak
+def test_a_hunt_prints_where_its_failure_is(lines):
+    assert re.search(
+        r"report store/\S+/report.html", lines(0, 23, "bugs", "hunt", "UNCLEAN-DEFAULT", "--jobs", 1, "--budget", "30s")
+    )
+
+
+@pytest.mark.soak
+def test_several_runs_of_an_application(lines):
+    assert "checked 16 records" in lines(0, 10, *virtual("idempotent", "--runs", 2, "--jobs", 1))
+    assert "scenarios passed" in lines(0, 10, *virtual("idempotent", "--schedule", "all", "--allow", "duplicates"))
+
+
+@pytest.mark.soak
+def test_a_client_library(lines):
+    pytest.importorskip("aiokafka")
+    assert "guarantees held" in lines(0, 10, "client", "aiokafka", "--virtual-time", "--schedule", "leader-crash")
