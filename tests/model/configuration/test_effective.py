@@ -184,17 +184,17 @@ def test_unmodelled_properties_that_might_change_the_verdict(name: str, value: s
 
 def test_the_command_prints_the_configuration_below_the_verdict(command: Command) -> None:
     Path("pause.json").write_text('[{"kind": "pause", "at": "1s", "duration": "100ms", "target": "broker"}]')
-    code, out, _ = command(
-        "run", "--duration", "2s", "--schedule", "pause.json", "--server-properties", "server.properties"
-    )
+    run = ("run", "--duration", "2s", "--schedule", "pause.json", "--server-properties", "server.properties")
+    code, out, _ = command(*run)
     assert code == 0
-    lines = out.partition("\n\n")[2].splitlines()
-    assert lines[0] == "config     Kafka 4.0 (KRaft), 3 combined nodes; all times divided by 10"
-    assert lines[1] == "           server.properties: min.insync.replicas=2"
-    assert lines[4].startswith("note       min.insync.replicas=2 does not help")
-    verdict = out.partition("\n\n")[0]
-    assert "  warning  group.max.size: a group that is full refuses members" in verdict
-    assert "not modelled (accepted, without effect): num.io.threads" in verdict
+    caveats = " ".join(out.split()).partition(" checked ")[0]
+    assert "warning group.max.size: a group that is full refuses members" in caveats
+    assert "not modelled (accepted, without effect): num.io.threads" in caveats
+    assert "note min.insync.replicas=2 does not help" in caveats
+    config = (
+        "config Kafka 4.0 (KRaft), 3 combined nodes; all times divided by 10 server.properties: min.insync.replicas=2"
+    )
+    assert config in " ".join(command(*run, "--verbose")[1].split())
 
 
 @pytest.mark.parametrize(

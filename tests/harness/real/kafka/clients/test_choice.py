@@ -27,8 +27,8 @@ from fencepost.model.configuration.shape import Shape
         ("--consumer-property group.remote.assignor=range", "needs group.protocol=consumer"),
         ("--workload transactions --consumer-property enable.auto.commit=TRUE", "cannot be used with transactions"),
         ("--workload transactions --clients 2", "at least 3"),
-        ("--scenario late-join --brokers 5", "--brokers: cannot be used with --scenario"),
-        ("--control", "use it with --scenario"),
+        ("--scenario late-join --brokers 5", "--brokers: cannot be used with --flaw"),
+        ("--control", "use it with --flaw"),
     ],
 )
 def test_an_option_without_an_effect_is_refused(arguments: str, words: str) -> None:

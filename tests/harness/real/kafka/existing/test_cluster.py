@@ -72,7 +72,7 @@ def test_a_broker_without_acls_is_valid_and_no_secret_or_foreign_name_is_stored(
     )
     assert (code, err, list(kafka.settings)) == (0, "", [FOREIGN])
     assert "kafka-compatible, seed 1" in out
-    assert "1 fault (kill)" in out
+    assert "; 1 fault in " in out
     assert "--kill YOUR_COMMAND" in _stored()
     assert _TOKEN not in out + _stored()
     assert FOREIGN not in _stored()
