@@ -69,8 +69,10 @@ def print_run(
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
     with screen.verbose_if(verdict == "invalid"):
         _add_run(screen, result, data)
-        if cluster is not None:
+    if cluster is not None:
+        with screen.verbose_if(verdict == "invalid" and not cluster.is_own):
             add_cluster(screen, cluster)
+    with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, data)
     add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))
     screen.show(verdict)

@@ -168,7 +168,7 @@ def test_a_file_says_how_many_servers_there_are_and_is_not_contradicted(tmp_path
         ("fencepost: zoo.cfg: it names 3 voting servers, but --zookeepers is 5; leave --zookeepers out\n"),
     )
     assert command(*arguments, "--mode", "kraft")[2] == "fencepost: --zookeeper-properties: use it with --mode zk\n"
-    output = command(*arguments)[1]
+    output = command(*arguments, "--verbose")[1]
     assert "3 ZooKeeper servers, 3 brokers; all times divided by 10" in output, "the brokers' and the ensemble's alike"
 
 
