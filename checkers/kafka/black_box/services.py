@@ -33,8 +33,8 @@ class Services(BaseChecker):
         self._heal: ev.Heal | None = None
         #: topic -> whether every attempt to create it was refused. Requests for such a topic cannot succeed.
         self._lacking: dict[str | None, bool] = {}
-        #: (operation, key) -> its last failure after the heal, or None once it has succeeded
-        self._refused: dict[tuple[str, str], Event | None] = {}
+        #: (operation, key, acks of a produce) -> its last failure after the heal, or None once it has succeeded
+        self._refused: dict[tuple[str, str, int], Event | None] = {}
 
     def feed(self, event: Event) -> None:
         if event.f == "create-topic" and (event.type == OK or is_refusal(event.error)):
@@ -42,20 +42,23 @@ class Services(BaseChecker):
         if isinstance(event, ev.Heal):
             self._heal = event
         elif self._heal is not None and event.type != INVOKE:
-            about = (event.f, event.key or "" if SERVICES[event.f].about != "cluster" else "")
+            # A partition below its minimum ISR still accepts acks=1, which says nothing about acks=all.
+            acks = event.acks if isinstance(event, ev.Produce) else ev.ACKS_ALL
+            about = (event.f, event.key or "" if SERVICES[event.f].about != "cluster" else "", acks)
             if event.type == OK:
                 self._refused[about] = None
             elif self._refused.setdefault(about, event) is not None:
                 self._refused[about] = event
 
     def finish(self) -> Result:
-        for (f, key), last in sorted(self._refused.items()):
+        for (f, key, acks), last in sorted(self._refused.items()):
             assert self._heal is not None
             if last is None or is_refusal(last.error) or (last.time_us < self._heal.time_us + self._heal.quiet_us):
                 continue
             service = SERVICES[f]
+            operation = service.words if acks == ev.ACKS_ALL else f"acks={acks} produce to"
             words = (
-                f"No {service.words} {key or last.key} succeeded from {seconds(self._heal.time_us)}, when all "
+                f"No {operation} {key or last.key} succeeded from {seconds(self._heal.time_us)}, when all "
                 f"faults had ended, to {seconds(last.time_us)}. The last attempt ended with {last.error}"
             )
             if any(self._lacking.values()) or not is_recovery_checked(self.header):

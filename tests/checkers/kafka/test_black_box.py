@@ -262,8 +262,10 @@ def test_a_service_that_fails_for_the_whole_recovery_period_is_a_violation() -> 
     for number in range(6):
         history.produce(f"b{number}", None, type_=INFO)
     assert "No acks=all produce to orders-0 succeeded" in history.broken()["EventuallyWriteAcked"]
-    history.produce("c", 0)
-    history.final("c")
+    history.produce("c", 0, acks=1, idempotent=False)
+    assert "No acks=all produce to orders-0 succeeded" in history.broken()["EventuallyWriteAcked"]
+    history.produce("d", 1)
+    history.final("c", "d")
     assert history.broken() == {}
 
 

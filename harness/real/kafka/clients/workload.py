@@ -16,7 +16,6 @@ from fencepost.harness.simulation.workload import (
     PARTITIONS,
     TOPICS,
     Operations,
-    late_writes,
     membership,
 )
 from fencepost.model.configuration.modelled import ClientConfig
@@ -48,11 +47,10 @@ def for_real_clients(workload: Operations, clients: int, times: Phases) -> Opera
     they are answered (`insist`). A client that has fallen behind skips other operations. At the end, settings and
     topics are read back.
     """
-    late = late_writes(TOPICS, clients, times)
     done: Operations = []
     for operation in workload:
         one = {**operation, "count": 1} if operation["f"] == "produce" else dict(operation)
-        if operation in late or _closes(operation, times):
+        if _closes(operation, times):
             one["insist"] = True
         elif operation["at_us"] < times.final_us and not operation.get("retry"):
             one["latest_us"] = operation["at_us"] + _BEHIND_US
@@ -77,9 +75,11 @@ def without_conflicting_admin(workload: Operations, faults: Iterable[Mapping[str
 
 
 def _closes(operation: Mapping[str, Any], times: Phases) -> bool:
+    """Return whether the operation tests a service after the faults."""
     f = operation["f"]
     return (
         f == "final-offsets"
+        or (f == "produce" and operation.get("quiet") == "service")
         or (f == "final-read" and operation["topic"] in TOPICS)
         or (f == "subscribe" and operation["at_us"] >= times.heal_us)
     )

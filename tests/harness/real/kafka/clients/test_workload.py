@@ -1,6 +1,20 @@
 """The workload of real clients."""
 
-from fencepost.harness.real.kafka.clients.workload import renamed
+from fencepost.harness.real.kafka.clients.workload import for_real_clients, renamed
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import TOPICS, generate_workload, partitions_of
+from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.randomness import Stream
+
+
+def test_a_write_and_a_read_of_every_partition_are_retried_after_the_faults() -> None:
+    shape, times = Shape(), Phases(100_000, 200_000, 300_000, 300_000)
+    generated = generate_workload(Stream(1, "workload"), shape, KafkaConfig(), ClientConfig(), times, {})
+    retried = [one for one in for_real_clients(generated, shape.clients, times) if one.get("insist")]
+    for f in ("produce", "final-read"):
+        places = [(one["topic"], one["partition"]) for one in retried if one["f"] == f]
+        assert places == list(map(tuple, partitions_of(TOPICS)))
 
 
 def test_on_an_existing_cluster_only_own_names_are_touched() -> None:
