@@ -120,8 +120,9 @@ class KafkaCluster(ObservedCluster):
             producer,
             consumer,
         )
+        voters = [] if self.on_zookeeper else [(self.host(node).address, CONTROLLER_PORT) for node in self.controllers]
         self.observer = Observer(
-            self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC), self.on_zookeeper
+            self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC), self.on_zookeeper, voters
         )
         self.operators = Operators(self.connector, clock, self.recorder)
 

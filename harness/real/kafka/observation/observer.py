@@ -2,10 +2,14 @@
 
 Every broker is polled, so that one with stale metadata is noticed. Observations are late, and miss all but the last of
 several quick changes.
+
+A broker forwards DescribeQuorum over its one connection to the controller, where clients' admin requests would wait
+behind it. So the voters are asked directly if their addresses are known.
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Any
 
 from kafka.net.compat import KafkaNetClient
@@ -14,6 +18,7 @@ from kafka.protocol.metadata import MetadataRequest
 
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.run.wall_clock import WallRecorder
 
 #: The observations that this module records.
@@ -25,12 +30,18 @@ _QUORUM = "__cluster_metadata"
 class Observer:
     """Polls the metadata of some topics on each call of `poll_state`. Not thread-safe.
 
+    voters: the address and port of each controller's plain listener, if they are known.
     controller: the last one reported, or None. leaders, replicas: by partition, in the newest known epoch.
     answered, missed: by broker, how often it answered, and how often it did not or was not listed.
     """
 
     def __init__(
-        self, connector: Connector, recorder: WallRecorder, topics: Iterable[str], without_quorum: bool = False
+        self,
+        connector: Connector,
+        recorder: WallRecorder,
+        topics: Iterable[str],
+        without_quorum: bool = False,
+        voters: Sequence[tuple[str, int]] = (),
     ) -> None:
         self.controller: int | None = None
         self.leaders: dict[str, int] = {}
@@ -41,6 +52,8 @@ class Observer:
         self._recorder = recorder
         self._topics = tuple(topics)
         self._without_quorum = without_quorum
+        self._voters = voters
+        self._quorum_epoch = -1
         self._client: KafkaNetClient | None = None
         self._epochs: dict[str, int] = {}
         self._quorum: dict[int, tuple[str, int]] = {}
@@ -50,7 +63,9 @@ class Observer:
         self._last_reports: dict[tuple[int, str], Any] = {}
 
     def poll_state(self) -> None:
-        """Poll every broker. One that does not answer is polled again in the next call."""
+        """Poll every voter and broker. One that does not answer is polled again in the next call."""
+        for address, port in self._voters:
+            self._ask_voter(address, port)
         try:
             self._client = self._client or self._connector.plain()
             brokers = sorted(broker.node_id for broker in self._client.cluster.brokers())
@@ -71,7 +86,7 @@ class Observer:
             answer = client.send_and_receive(broker, request, _TIMEOUT_MS)
             self.answered[broker] += 1
             self._take_metadata(broker, answer)
-            if self._without_quorum:
+            if self._without_quorum or self._voters:
                 return
             partition = DescribeQuorumRequest.TopicData.PartitionData(partition_index=0)
             quorum = DescribeQuorumRequest(
@@ -105,6 +120,12 @@ class Observer:
 
     # --- the quorum -------------------------------------------------------------------------------------------------
 
+    def _ask_voter(self, address: str, port: int) -> None:
+        api = schema("describe_quorum", 1)
+        topic = api.TopicData(topic_name=_QUORUM, partitions=(api.PartitionData(partition_index=0),))
+        with suppress(OSError), Connection(port, _TIMEOUT_MS / 1_000, address) as connection:
+            self._take_quorum(connection.ask(api.DescribeQuorumRequest(topics=(topic,))))
+
     def _take_quorum(self, answer: Any) -> None:
         """Record the quorum's leader, and as its follower each voter that has fetched since the last response."""
         for topic in answer.topics:
@@ -112,7 +133,8 @@ class Observer:
                 epoch = partition.leader_epoch
                 if partition.error_code or epoch < 0:
                     continue
-                self.controller = partition.leader_id
+                if epoch >= self._quorum_epoch:  # a deposed leader answers until it resigns
+                    self.controller, self._quorum_epoch = partition.leader_id, epoch
                 self._enters(partition.leader_id, "leader", partition.leader_id, epoch)
                 for voter in partition.current_voters:
                     fetched = (epoch, voter.last_fetch_timestamp)
