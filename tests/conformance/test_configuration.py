@@ -5,10 +5,11 @@ from pathlib import Path
 import pytest
 from kafka_configs import RELEASES, answers, definitions
 
+from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
-from fencepost.model.configuration.known import RELEASE_OF_MODE, SCOPES, known_names, modelled_fields, server_fields
+from fencepost.model.configuration.effective import AS_CONFIGURED
+from fencepost.model.configuration.known import RELEASE_OF_MODE, SCOPES, known_names, server_fields
 from fencepost.model.configuration.known import definitions as known_definitions
-from fencepost.model.configuration.modelled import field_text
 from fencepost.model.configuration.node import read_as
 from fencepost.model.configuration.properties_file import PropertyError, read_properties_file
 
@@ -120,18 +121,28 @@ def real(version: str, files: list[Path] | None = None) -> list:
         pytest.skip(str(error))
 
 
+def modelled_defaults(release: str) -> dict[str, str]:
+    """Return the server properties that are in effect in the mode that follows this release, with their defaults."""
+    mode = next((mode for mode, followed in RELEASE_OF_MODE.items() if followed == release), None)
+    if mode is None:
+        return {}
+    config = config_of(RunSpec(seed=1, mode=mode, profile=AS_CONFIGURED))
+    names = [name for name in server_fields() if config.kafka.has_consumer_protocol or "group.consumer." not in name]
+    return {name: config.properties[name] for name in names}
+
+
 @pytest.mark.conformance
 @pytest.mark.parametrize("release", RELEASES)
 def test_no_name_is_unknown_and_no_default_differs(release):
+    modelled = modelled_defaults(release)
     for scope, name, kind, default, valid in real(RELEASES[release]):
         assert scope in SCOPES
         assert name in known_names(scope)
         known = known_definitions(scope, release)[name]
         assert (known.kind, known.default, known.valid) == (kind, default, valid)
-        if scope == "broker" and name in server_fields() and release in RELEASE_OF_MODE.values():
-            ours = field_text(modelled_fields()[name], modelled_fields()[name].default)
+        if scope == "broker" and name in modelled:
             # Kafka may spell a version with -IV0. An empty default means that another property decides.
-            assert default in ("", ours, f"{ours}-IV0")
+            assert default in ("", modelled[name], f"{modelled[name]}-IV0"), name
 
 
 @pytest.mark.conformance

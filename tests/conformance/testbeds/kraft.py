@@ -172,6 +172,9 @@ class KRaftTestbed(Testbed):
                 changes.append("is fenced" if fields["fenced"] else "is unfenced")
             if fields["in_controlled_shutdown"]:
                 changes.append("shuts down")
+            # From 4.3 on, a broker reports its cordoned log directories (KIP-1066). Directories are not compared.
+            if not changes and fields.get("cordoned_log_dirs") is not None:
+                return "", ""
             return "", f"broker {self.label(fields['broker_id'])} {' and '.join(changes)}"
         if record.name == "TopicRecord":
             self._topics[fields["topic_id"]] = fields["name"]

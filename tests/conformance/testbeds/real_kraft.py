@@ -18,7 +18,7 @@ from real_side.node import CLUSTER_ID
 
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
-from testbeds.base import NO_VIEW, PATIENCE_S, Answer, ClusterView, PartitionView, PendingRequest
+from testbeds.base import NO_PARTITION, NO_VIEW, PATIENCE_S, Answer, ClusterView, PartitionView, PendingRequest
 from testbeds.groups import SESSION_S, Commit, GroupAnswer, GroupRequest, Heartbeat, Join, Sync
 from testbeds.kraft import Delay, KRaftTestbed, MetadataRecord, QuorumView
 from testbeds.kraft_nodes import KRaftNodes
@@ -293,6 +293,22 @@ class RealKRaftTestbed(RealTestbed, KRaftTestbed):
 
     def port_of(self, broker: int) -> int:
         return self._nodes.broker_ports[broker]
+
+    def view(self, broker: int, partition: str) -> PartitionView:
+        """A real broker shows new metadata before it has acted on it. Its own leadership counts only from then on."""
+        view = super().view(broker, partition)
+        return view if view.leader != broker or self._leads(broker, partition, view.leader_epoch) else NO_PARTITION
+
+    def _leads(self, broker: int, partition: str, leader_epoch: int) -> bool:
+        api, (topic, _, index) = schema("offset_for_leader_epoch", 4), partition.rpartition("-")
+        asked = api.OffsetForLeaderPartition(
+            partition=int(index), current_leader_epoch=leader_epoch, leader_epoch=leader_epoch
+        )
+        request = api.OffsetForLeaderEpochRequest(
+            replica_id=-1, topics=(api.OffsetForLeaderTopic(topic=topic, partitions=(asked,)),)
+        )
+        answer = self.ask(broker, self.port_of(broker), request)
+        return answer is not None and not answer.topics[0].partitions[0].error_code.value
 
     def quorum(self, node: int) -> QuorumView | None:
         """Fetch as an observer in the past epoch 0. The response names the leader and the epoch."""
