@@ -2,18 +2,20 @@
 VENV := .venv
 BIN := $(VENV)/bin
 SEEDS ?= 24
+SEQUENCES ?= 500
 SOAK_SEEDS ?= 2000
 SOAK_EXAMPLES ?= 20000
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help campaign test test-latest conformance lint format soak bench docs lock clean
+.PHONY: help campaign test test-latest conformance conformance-all lint format soak bench docs lock clean
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds, under a minute)"
 	@echo "make test       run the linters and the tests, with one short run each of real Kafka and ZooKeeper"
 	@echo "make test-latest  run all tests with the newest dependencies, then with the oldest allowed"
-	@echo "make conformance  run the other tests that need a JVM: 500 request sequences, all scenarios, runs of real clusters"
+	@echo "make conformance  compare the model with real Kafka, and run each other kind of test that needs a JVM"
+	@echo "make conformance-all  run all of those tests, on every release, with $(SEQUENCES) request sequences each (hours)"
 	@echo "make lint       check formatting, ruff's rules, strict types, import layers and cycles, determinism and generated pages"
 	@echo "make format     format all code with ruff"
 	@echo "make soak       run the long tests, check $(SOAK_EXAMPLES) small histories with every engine, then run $(SOAK_SEEDS) new seeds of each mode (5 s, 30 s, 120 s)"
@@ -29,7 +31,10 @@ test: lint
 	$(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope-reorder -q -rs
 
 conformance: $(VENV)/.installed-dev
-	FENCEPOST_CONFORMANCE=500 $(BIN)/python -m pytest -q -rs -m conformance
+	$(BIN)/python -m pytest -q -rs -m conformance
+
+conformance-all: $(VENV)/.installed-dev
+	FENCEPOST_CONFORMANCE=$(SEQUENCES) $(BIN)/python -m pytest -q -rs -m conformance
 
 lint: $(VENV)/.installed-dev
 	$(BIN)/ruff format --check .

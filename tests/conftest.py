@@ -4,7 +4,8 @@ Hypothesis draws the same on any machine and any day, and no machine is too slow
 Text is as wide as it comes, though pytest-xdist gives its workers a width.
 
 `make test` leaves out the tests with a marker of `_LEFT_OUT`. They run if `-m` names the marker; those that need a JVM
-also if FENCEPOST_CONFORMANCE is set. Two short runs, one of Kafka and one of ZooKeeper, have no marker.
+also if FENCEPOST_CONFORMANCE is set, and the `exhaustive` ones among them only then. Two short runs, one of Kafka and
+one of ZooKeeper, have no marker.
 """
 
 import gc
@@ -25,6 +26,7 @@ gc.set_threshold(50_000, 20, 200)
 
 _LEFT_OUT = {
     "conformance": "needs a JVM; `make conformance` runs it",
+    "exhaustive": "is left out of `make conformance`; `make conformance-all` runs it",
     "soak": "takes several seconds; `make soak` runs it",
 }
 
@@ -52,7 +54,7 @@ def pytest_runtest_teardown() -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    wanted = config.option.markexpr + (" conformance" if "FENCEPOST_CONFORMANCE" in os.environ else "")
+    wanted = config.option.markexpr + (" conformance exhaustive" if "FENCEPOST_CONFORMANCE" in os.environ else "")
     markers = [marker for marker in _LEFT_OUT if marker not in wanted]
     left_out = dict.fromkeys(item for item in items if any(map(item.get_closest_marker, markers)))
     config.hook.pytest_deselected(items=list(left_out))

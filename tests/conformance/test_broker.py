@@ -19,7 +19,7 @@ from model_side.broker import ModelBroker
 from model_side.releases import patches_of
 from real_side.broker import RealBroker, real_broker
 from sequences.broker import LEADER_ROUND_TRIP, PREPARATION, SEQUENCES
-from sequences.settings import few_or_all, jars_or_skip, newest_and_oldest
+from sequences.settings import compared_versions, few_or_all, jars_or_skip
 from steps.broker import DataStep, Describe, EpochEnd, Fetch, ListOffsets, NewProducer, Produce
 from steps.controller import Answer, Elect, Reassign, SetConfig, Step
 
@@ -29,7 +29,7 @@ from fencepost.model.bugs.catalogue import all_bugs
 PATIENT = replace(CONFIG, broker_session_timeout_us=90_000_000, replica_lag_time_max_us=3_600_000_000)
 
 
-@pytest.fixture(scope="module", params=newest_and_oldest())
+@pytest.fixture(scope="module", params=compared_versions())
 def version(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 

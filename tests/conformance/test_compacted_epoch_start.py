@@ -64,6 +64,7 @@ def await_roles(bed: RealKRaftTestbed, leader: int, *isr: int) -> None:
 
 
 @pytest.mark.conformance
+@pytest.mark.exhaustive
 def test_a_returning_replica_keeps_a_record_that_was_never_committed() -> None:
     schemas = MetadataSchemas(jars_or_skip(VERSIONS[-1]))
     with kraft_nodes(VERSIONS[-1], Shape(controllers=1, brokers=3), _PROPERTIES) as nodes:

@@ -157,7 +157,9 @@ def _until(condition: Callable[[], Any], process: subprocess.Popen[str]) -> None
         time.sleep(0.1)
 
 
-@pytest.mark.parametrize(("user", "codec"), [("admin", "lz4"), ("prefixed", "snappy")])
+@pytest.mark.parametrize(
+    ("user", "codec"), [("admin", "lz4"), pytest.param("prefixed", "snappy", marks=pytest.mark.exhaustive)]
+)
 def test_an_existing_node_is_valid_and_left_unchanged(
     kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, user: str, codec: str
 ) -> None:
@@ -197,12 +199,13 @@ def test_transactions_and_the_consumer_protocol_work_over_tls(
 
 
 @pytest.mark.usefixtures("admin")
+@pytest.mark.exhaustive
 def test_transactions_without_a_right_on_their_ids_are_unknown(kafka: SecuredNode, tmp_path: Path) -> None:
     report, _ = _run(tmp_path, kafka, "prefixed", 2, "--workload", "transactions")
     assert "lacks the right Write on the transactional id" in json.dumps(report["evidence"])
 
 
-@pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("how", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.exhaustive)])
 def test_nothing_stays_after_an_interruption(
     kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, how: signal.Signals
 ) -> None:
@@ -229,6 +232,7 @@ def test_nothing_stays_after_an_interruption(
     assert (_names(admin), (tmp_path / "paused-1").exists()) == ([], False)
 
 
+@pytest.mark.exhaustive
 def test_a_log_that_loses_its_head_is_not_valid(kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path) -> None:
     def truncated() -> bool:
         for topic in admin.describe_topics():
@@ -243,6 +247,7 @@ def test_a_log_that_loses_its_head_is_not_valid(kafka: SecuredNode, admin: Kafka
     assert "missing below the log start offset" in " ".join(report["evidence"]["gaps"])
 
 
+@pytest.mark.exhaustive
 def test_a_missing_right_is_named(kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path) -> None:
     assert "lacks the right Create on topics" in _run(tmp_path, kafka, "nobody", 254)[1]
     report, _ = _run(tmp_path, kafka, "groupless", 2)
@@ -250,6 +255,7 @@ def test_a_missing_right_is_named(kafka: SecuredNode, admin: KafkaAdminClient, t
     assert _names(admin) == []
 
 
+@pytest.mark.exhaustive
 def test_the_verdict_stands_where_the_user_may_not_delete(
     kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path
 ) -> None:

@@ -14,7 +14,7 @@ from model_side.groups import ModelGroups
 from model_side.releases import patches_of
 from real_side.groups import RealGroups, real_groups
 from sequences.group import ALONE, SEQUENCES, STATIC, TWO
-from sequences.settings import few_or_all, jars_or_skip, newest_and_oldest
+from sequences.settings import compared_versions, few_or_all, jars_or_skip
 from steps.controller import NONE
 from steps.group import NO_ID, OWN, Commit, FetchOffset, GroupAnswer, GroupStep, Join, Leave, Sync
 
@@ -30,7 +30,7 @@ PATIENT = replace(
 )
 
 
-@pytest.fixture(scope="module", params=newest_and_oldest())
+@pytest.fixture(scope="module", params=compared_versions())
 def version(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 

@@ -323,11 +323,11 @@ def _unclean_elections(cluster: _Cluster) -> None:
 @pytest.mark.parametrize(
     ("version", "mode", "has_elr"),
     [
-        ("3.9.1", "zk", None),
-        ("3.9.1", "kraft", None),
-        ("4.1.0", "kraft", None),
+        pytest.param("3.9.1", "zk", None, marks=pytest.mark.exhaustive),
+        pytest.param("3.9.1", "kraft", None, marks=pytest.mark.exhaustive),
+        pytest.param("4.1.0", "kraft", None, marks=pytest.mark.exhaustive),
         ("4.4.0", "kraft", None),
-        ("4.4.0", "kraft", False),
+        pytest.param("4.4.0", "kraft", False, marks=pytest.mark.exhaustive),
     ],
 )
 def test_kafka_uses_the_values_that_the_table_names(version: str, mode: str, has_elr: bool | None) -> None:

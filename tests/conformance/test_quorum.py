@@ -17,7 +17,7 @@ from model_side import release_39
 from model_side.quorum import PATIENT, ModelQuorum
 from real_side.quorum import RealQuorum, real_quorum
 from sequences.quorum import sequences
-from sequences.settings import few_or_all, jars_or_skip, newest_and_oldest
+from sequences.settings import compared_versions, few_or_all, jars_or_skip
 from steps.quorum import ELECTED, AskVote, Begin, End, FetchLog, QuorumStep
 
 from fencepost.model.bugs.catalogue import all_bugs
@@ -25,7 +25,7 @@ from fencepost.model.protocol.raft import VoteRequest
 from fencepost.model.raft.replica import RaftReplica
 
 
-@pytest.fixture(scope="module", params=newest_and_oldest())
+@pytest.fixture(scope="module", params=compared_versions())
 def version(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 

@@ -128,6 +128,7 @@ def test_a_refused_login_and_a_missing_right_are_named(addresses, tmp_path):
             spec_of("--bootstrap-server", addresses[1], "--command-config", _login(tmp_path, user, password))
 
 
+@pytest.mark.exhaustive
 def test_the_output_of_kafkas_tools_gives_the_same_cluster(addresses, tmp_path):
     path = tmp_path / "described.txt"
     path.write_text(

@@ -68,7 +68,7 @@ def difference(kafka: Session, model: Session, steps: tuple[Step, ...]) -> str |
     return None
 
 
-@few_or_all(40)
+@few_or_all(20)
 @given(steps=_STEPS)
 def test_the_model_answers_as_kafka_does(real: RealSide, steps: list[Step]) -> None:
     found = difference(*sessions(real), (*_START, *steps, Read(), Read(read_committed=False)))

@@ -68,7 +68,7 @@ def difference(real: RealTransactions, steps: Steps, patches: tuple[type, ...] =
     return None
 
 
-@few_or_all(100)
+@few_or_all(30)
 @given(steps=sequences())
 def test_the_model_answers_as_kafka_does(real: RealTransactions, steps: Steps) -> None:
     found = difference(real, steps)

@@ -9,6 +9,7 @@ import pytest
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
+from exhaustive import first_or_all
 from real_side.processes import Processes
 from real_side.voters import RealVoters
 from sequences.settings import jars_or_skip
@@ -173,11 +174,11 @@ def lock_out(quorum: Voters) -> bool:
 #: The flaws that Kafka has and the clean model does not.
 FLAWS = ("ONLY-VOTER-AWAY", "REMOVED-LEADER-STAYS", "REMOVED-LEADER-NEEDED")
 #: The releases that are known to have them.
-VERSIONS = ("4.0.0", "4.1.0")
+VERSIONS = ("4.1.0", "4.0.0")
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", first_or_all(VERSIONS))
 def test_voters_come_and_go_alike(version: str) -> None:
     jars_or_skip(version)
     model = ModelVoters(*FLAWS)

@@ -62,6 +62,7 @@ def test_franz_go_copies_each_record_once(tmp_path: Path) -> None:
     assert sorted(map(int, copies)) == list(range(200))
 
 
+@pytest.mark.exhaustive
 def test_kafka_streams_counts_each_word_once(tmp_path: Path) -> None:
     jars_or_skip(VERSION)
     if shutil.which("mvn") is None or shutil.which("javac") is None:
@@ -87,6 +88,7 @@ def test_kafka_streams_counts_each_word_once(tmp_path: Path) -> None:
         assert [int(line.split()[1]) for line in lines if line.startswith(word)] == list(range(1, 201))
 
 
+@pytest.mark.exhaustive
 def test_the_console_tools_write_read_and_administer(tmp_path: Path) -> None:
     jars_or_skip(VERSION)
     numbers = [str(number) for number in range(30)]

@@ -1,8 +1,8 @@
 """The model of ZooKeeper and real ZooKeeper must give the same answers to the same operations.
 
 Two sessions work below one root. Versions, transaction counts and order, owners of ephemerals, sequence numbers and
-watch events must match. Every operation follows a sync, so that both sides see the same state. `make conformance` draws
-more examples.
+watch events must match. Every operation follows a sync, so that both sides see the same state. `make conformance-all`
+draws more examples.
 """
 
 import os

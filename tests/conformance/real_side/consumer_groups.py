@@ -20,7 +20,7 @@ from real_side.controller import RealController, error_name
 from real_side.groups import RealGroups
 
 #: Each heartbeat computes the target itself, by ranges, and no session expires.
-_PROPERTIES = {
+PROPERTIES = {
     "group.consumer.assignors": "range,uniform",
     "group.consumer.assignment.interval.ms": "0",
     "group.consumer.assignor.offload.enable": "false",
@@ -32,7 +32,7 @@ _PROPERTIES = {
 @contextmanager
 def real_consumer_groups(version: str) -> Iterator["RealConsumerGroups"]:
     """Start a combined node of that version as a coordinator. It ends with the block."""
-    with combined_node(version, _PROPERTIES) as ports, Connection(ports.controller) as connection:
+    with combined_node(version, PROPERTIES) as ports, Connection(ports.controller) as connection:
         controller = RealController(connection, MetadataSchemas(kafka_artifacts(version)))
         for topic, partitions in TOPICS.items():
             controller.do(CreateTopic(topic, ((1,),) * partitions))

@@ -1,4 +1,4 @@
-"""A real ZooKeeper ensemble on loopback, from Debian's jars. Its processes always end with the test."""
+"""A real ZooKeeper ensemble on loopback. Its processes always end with the test."""
 
 import importlib.util
 import socket
@@ -14,7 +14,7 @@ from real_side.processes import Processes
 _CONFIG = """\
 tickTime=500
 initLimit=10
-syncLimit=4
+syncLimit={sync_limit}
 standaloneEnabled=false
 reconfigEnabled=false
 admin.enableServer=false
@@ -39,43 +39,56 @@ def why_not() -> str | None:
     return None
 
 
+class RealEnsemble:
+    """Servers that are configured, but not started. servers: their names among the `processes`.
+
+    sync_limit: in ticks of 500 ms. A leader resigns when it has not heard from a majority for that long.
+    """
+
+    def __init__(self, processes: Processes, servers: int, class_path: str, sync_limit: int = 4) -> None:
+        ports = free_ports(3 * servers)
+        self._processes = processes
+        self._class_path = class_path
+        self._client_ports = {f"zookeeper-{index + 1}": port for index, port in enumerate(ports[:servers])}
+        self.servers = tuple(self._client_ports)
+        self.connect_string = ",".join(f"127.0.0.1:{port}" for port in self._client_ports.values())
+        quorum = "".join(
+            f"server.{index + 1}=127.0.0.1:{ports[servers + index]}:{ports[2 * servers + index]}\n"
+            for index in range(servers)
+        )
+        for number, (server, port) in enumerate(self._client_ports.items(), start=1):
+            directory = processes.folder / server
+            directory.mkdir()
+            (directory / "myid").write_text(f"{number}\n")
+            settings = _CONFIG.format(directory=directory, port=port, sync_limit=sync_limit)
+            (processes.folder / f"{server}.cfg").write_text(settings + quorum)
+
+    def start(self, *servers: str) -> None:
+        """Start these servers, and wait until each leads or follows."""
+        main, options = "org.apache.zookeeper.server.quorum.QuorumPeerMain", ["-Dzookeeper.cnxTimeout=500"]
+        for server in servers:
+            settings = str(self._processes.folder / f"{server}.cfg")
+            self._processes.start(server, java_command(self._class_path, main, settings, heap_mb=96, options=options))
+        for server in servers:
+            self._processes.await_ready(server, partial(self.has_mode, server, ""))
+
+    def has_mode(self, server: str, mode: str) -> bool:
+        """Return whether the server is a "leader", a "follower", or with "" either."""
+        try:
+            with socket.create_connection(("127.0.0.1", self._client_ports[server]), timeout=2) as connection:
+                connection.sendall(b"srvr")
+                answer = b""
+                while chunk := connection.recv(4096):
+                    answer += chunk
+        except OSError:
+            return False
+        return f"Mode: {mode}".encode() in answer
+
+
 @contextmanager
 def real_ensemble(servers: int) -> Iterator[str]:
-    """Start servers 1..n, wait until each leads or follows, and yield their connect string. They end with the block."""
-    ports = free_ports(3 * servers)
-    client_ports = dict(enumerate(ports[:servers], start=1))
-    quorum = "".join(
-        f"server.{index + 1}=127.0.0.1:{ports[servers + index]}:{ports[2 * servers + index]}\n"
-        for index in range(servers)
-    )
+    """Start that many servers from Debian's jars, and yield their connect string. They end with the block."""
     with Processes() as processes:
-        for server, port in client_ports.items():
-            directory, config = processes.folder / str(server), processes.folder / f"{server}.cfg"
-            directory.mkdir()
-            (directory / "myid").write_text(f"{server}\n")
-            config.write_text(_CONFIG.format(directory=directory, port=port) + quorum)
-            processes.start(
-                str(server),
-                java_command(
-                    str(debian_class_path()),
-                    "org.apache.zookeeper.server.quorum.QuorumPeerMain",
-                    str(config),
-                    heap_mb=96,
-                    options=["-Dzookeeper.cnxTimeout=500"],
-                ),
-            )
-        for server, port in client_ports.items():
-            processes.await_ready(str(server), partial(_serves, port))
-        yield ",".join(f"127.0.0.1:{port}" for port in client_ports.values())
-
-
-def _serves(port: int) -> bool:
-    try:
-        with socket.create_connection(("127.0.0.1", port), timeout=2) as connection:
-            connection.sendall(b"srvr")
-            answer = b""
-            while chunk := connection.recv(4096):
-                answer += chunk
-    except OSError:
-        return False
-    return b"Mode: " in answer
+        ensemble = RealEnsemble(processes, servers, str(debian_class_path()))
+        ensemble.start(*ensemble.servers)
+        yield ensemble.connect_string

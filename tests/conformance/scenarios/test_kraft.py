@@ -1,6 +1,6 @@
 """Each scenario of KRaft mode must give the same transcript on a real cluster and on the model.
 
-`pytest -m conformance` runs some of them; `make conformance` runs all, on every version.
+`make conformance` runs some of them; `make conformance-all` runs all, on every version.
 """
 
 from collections.abc import Callable
@@ -11,7 +11,6 @@ pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be
 
 from model_side import release_39
 from model_side.releases import patches_of
-from real_side.node import VERSIONS
 from scenarios import (
     broker_fenced,
     combined_node_killed,
@@ -22,7 +21,7 @@ from scenarios import (
     last_isr_member,
     registration_late,
 )
-from sequences.settings import LONG, jars_or_skip
+from sequences.settings import LONG, compared_versions, jars_or_skip
 from testbeds.kraft import KRaftTestbed
 from testbeds.kraft_nodes import kraft_nodes
 from testbeds.model_kraft import ModelKRaftTestbed
@@ -36,7 +35,6 @@ ISOLATED = Shape(controllers=3, brokers=2)
 PAIR = {"min.insync.replicas": "1", "offsets.topic.replication.factor": "2"}
 COMBINED = Shape(controllers=3, brokers=3, combined=True)
 TRIO = {"min.insync.replicas": "2", "offsets.topic.replication.factor": "3"}
-EVERY_VERSION = (*VERSIONS, release_39.VERSION)
 
 Scenario = Callable[[KRaftTestbed], None]
 FEW: tuple[Scenario, ...] = (controller_paused.run, coordinator_moved.run)
@@ -59,7 +57,7 @@ def transcript_of(scenario: Scenario, bed: KRaftTestbed) -> list[str]:
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("version", EVERY_VERSION if LONG else VERSIONS[:1])
+@pytest.mark.parametrize("version", compared_versions())
 def test_controllers_and_brokers_act_alike(version: str) -> None:
     schemas = MetadataSchemas(jars_or_skip(version))
     with kraft_nodes(version, ISOLATED, PAIR) as nodes:
@@ -69,7 +67,7 @@ def test_controllers_and_brokers_act_alike(version: str) -> None:
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("version", EVERY_VERSION)
+@pytest.mark.parametrize("version", compared_versions())
 def test_combined_nodes_act_alike(version: str) -> None:
     schemas = MetadataSchemas(jars_or_skip(version))
     with kraft_nodes(version, COMBINED, TRIO) as nodes:

@@ -1,6 +1,6 @@
 """Each scenario of ZooKeeper mode must give the same transcript on real brokers of 3.9 and on the model.
 
-`pytest -m conformance` runs one of them; `make conformance` runs all.
+`make conformance` runs one of them; `make conformance-all` runs all.
 """
 
 from collections.abc import Callable

@@ -15,12 +15,12 @@ from fencepost.harness.real.java.distributions import kafka_artifacts
 from fencepost.histories.errors import InputError
 
 _WANTED = os.environ.get("FENCEPOST_CONFORMANCE")
-#: Whether this is `make conformance`.
+#: Whether this is `make conformance-all`.
 LONG = _WANTED is not None
 
 
 def few_or_all(few: int) -> settings:
-    """Draw `few` sequences with `pytest -m conformance`, and as many as are asked for in `make conformance`."""
+    """Draw `few` sequences in `make conformance`, and as many as are asked for in `make conformance-all`."""
     return settings(
         max_examples=int(_WANTED or few),
         derandomize=not LONG,
@@ -39,6 +39,6 @@ def jars_or_skip(version: str) -> Path:
         pytest.skip(str(error))
 
 
-def newest_and_oldest() -> tuple[str, ...]:
-    """Return the versions for slow tests: all in `make conformance`, otherwise the newest and the oldest."""
-    return (*VERSIONS, OLDEST) if LONG else (VERSIONS[-1], OLDEST)
+def compared_versions() -> tuple[str, ...]:
+    """Return all compared releases in `make conformance-all`, otherwise the newest."""
+    return (*VERSIONS, OLDEST) if LONG else VERSIONS[-1:]

@@ -76,8 +76,9 @@ def _named(partitions: Iterable[tuple[str, int]] | None) -> tuple[str, ...] | No
 class Script:
     """The members of one group on one side."""
 
-    def __init__(self, send: Callable[[Any], Any], group_id: str) -> None:
+    def __init__(self, send: Callable[[Any], Any], group_id: str, rebalance_timeout_us: int = TIMEOUT_US) -> None:
         self._send = send
+        self._rebalance_timeout_us = rebalance_timeout_us
         self._group = group_id
         self._epochs: dict[str, int] = {}
         self._assignments: dict[str, list[tuple[tuple[str, int], ...]]] = {}
@@ -127,7 +128,7 @@ class Script:
                 step.member,
                 epoch,
                 step.instance,
-                None if step.topics is None else TIMEOUT_US,
+                None if step.topics is None else self._rebalance_timeout_us,
                 step.topics,
                 None,
                 step.assignor,

@@ -1,6 +1,6 @@
 """`fencepost real kafka`: real nodes lose what their settings permit them to lose, and the report shows how.
 
-One short run is always included; the others need `make conformance`.
+One short run is always included; the others need `make conformance` or `make conformance-all`.
 """
 
 import json
@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 from declared_fields import differences
+from exhaustive import first_or_all
 from real_sandbox import why_not
 
 from fencepost import read_history
@@ -95,12 +96,14 @@ def test_acks_1_loses_what_only_a_deposed_leader_had(tmp_path: Path) -> None:
 
 
 @pytest.mark.conformance
+@pytest.mark.exhaustive
 def test_acks_all_loses_nothing_when_the_leader_is_cut_off(tmp_path: Path) -> None:
     report = _run_schedule(tmp_path, _CUT_OFF, "--combined")
     assert report["violations"] == []
 
 
 @pytest.mark.conformance
+@pytest.mark.exhaustive
 def test_an_unclean_election_loses_acknowledged_records(tmp_path: Path) -> None:
     (tmp_path / "server.properties").write_text("unclean.leader.election.enable=true\nmin.insync.replicas=1\n")
     report = _run_schedule(
@@ -112,7 +115,7 @@ def test_an_unclean_election_loses_acknowledged_records(tmp_path: Path) -> None:
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("arguments", [("--combined",), ("--mode", "zk", "--kafka-version", "3.9.1")])
+@pytest.mark.parametrize("arguments", first_or_all([("--combined",), ("--mode", "zk", "--kafka-version", "3.9.1")]))
 def test_a_sound_cluster_is_valid_under_kills_partitions_and_pauses(tmp_path: Path, arguments: tuple[str, ...]) -> None:
     schedule = [
         {"kind": "kill", "at": "6s", "duration": "3s", "target": "leader orders-0"},
@@ -122,44 +125,40 @@ def test_a_sound_cluster_is_valid_under_kills_partitions_and_pauses(tmp_path: Pa
     assert _run_schedule(tmp_path, schedule, *arguments, duration="27s")["violations"] == []
 
 
+_UNWRITTEN = "No acks=all produce to orders-0 succeeded"
+#: A schedule -> its arguments, the rule that it breaks, and words of the violation.
+_EXAMPLES = {
+    "late-deletion": ((), "AcknowledgedMetadataWrite", "no client is known to have deleted it since"),
+    "changed-minimum": ((), "EventuallyWriteAcked", _UNWRITTEN),
+    "changed-reassignment": (("--brokers", "4"), "EventuallyWriteAcked", _UNWRITTEN),
+    "late-proposal": (("--brokers", "4", "--rate", "40"), "NoAckedRecordLost", "orders-0"),
+    "late-metadata": (("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
+}
+#: A scenario -> the rule that it breaks.
+_SCENARIOS = {
+    "late-join": "NoDoubleClientAssignment",
+    "late-end-txn": "TxnAtomicity",
+    "unreplicated-decision": "TxnAtomicity",
+}
+
+
 @pytest.mark.conformance
-@pytest.mark.parametrize(
-    ("schedule", "arguments", "rule", "message"),
-    [
-        ("changed-minimum", (), "EventuallyWriteAcked", "No acks=all produce to orders-0 succeeded"),
-        (
-            "changed-reassignment",
-            ("--brokers", "4"),
-            "EventuallyWriteAcked",
-            "No acks=all produce to orders-0 succeeded",
-        ),
-        ("late-deletion", (), "AcknowledgedMetadataWrite", "no client is known to have deleted it since"),
-        ("late-metadata", ("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
-    ],
-)
-def test_an_example_shows_a_flaw_of_a_release(
-    tmp_path: Path, schedule: str, arguments: tuple[str, ...], rule: str, message: str
-) -> None:
+@pytest.mark.parametrize("schedule", first_or_all(_EXAMPLES))
+def test_an_example_shows_a_flaw_of_a_release(tmp_path: Path, schedule: str) -> None:
+    arguments, rule, message = _EXAMPLES[schedule]
     report = _run(tmp_path, "--schedule", schedule, *arguments)
     assert {violation["rule"] for violation in report["violations"]} == {rule}
     assert any(message in violation["message"] for violation in report["violations"])
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("is_control", [False, True])
-@pytest.mark.parametrize(
-    ("scenario", "rule"),
-    [
-        ("late-end-txn", "TxnAtomicity"),
-        ("unreplicated-decision", "TxnAtomicity"),
-        ("late-join", "NoDoubleClientAssignment"),
-    ],
-)
-def test_a_scenario_shows_its_flaw_and_its_control_does_not(
-    tmp_path: Path, scenario: str, rule: str, is_control: bool
-) -> None:
+@pytest.mark.parametrize("is_control", first_or_all([False, True]))
+@pytest.mark.parametrize("scenario", first_or_all(_SCENARIOS))
+def test_a_scenario_shows_its_flaw_and_its_control_does_not(tmp_path: Path, scenario: str, is_control: bool) -> None:
     report = _run(tmp_path, "--scenario", scenario, *["--control"] * is_control)
-    assert {violation["rule"] for violation in report["violations"]} == (set() if is_control else {rule})
+    assert {violation["rule"] for violation in report["violations"]} == (
+        set() if is_control else {_SCENARIOS[scenario]}
+    )
 
 
 @pytest.mark.conformance
@@ -173,6 +172,7 @@ def test_a_scenario_shows_its_flaw_and_its_control_does_not(
         ),
     ],
 )
+@pytest.mark.exhaustive
 def test_the_clients_of_librdkafka_are_valid_when_a_leader_is_cut_off(
     tmp_path: Path, arguments: tuple[str, ...], operations: set[str]
 ) -> None:
