@@ -145,12 +145,12 @@ _FLAWS = (
         (4, 0),
         seen=((4, 1), (4, 4)),
     ),
-    _Flaw("LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1),)),
+    _Flaw("LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1), (4, 4))),
     _Flaw(
         "LATE-REGISTRATION",
         "kraft",
         "a late registration locks a broker out until it restarts",
-        seen=((3, 9), (4, 0), (4, 1)),
+        seen=((3, 9), (4, 0), (4, 1), (4, 4)),
     ),
     _Flaw(
         "REMOVED-LEADER-NEEDED",

@@ -1,0 +1,33 @@
+"""Each confirmed flaw of Kafka has a command that shows it on real brokers."""
+
+import re
+import shlex
+
+import pytest
+from locations import ROOT
+
+_PAGE = (ROOT / "docs" / "explanation" / "flaws-found-in-kafka.md").read_text()
+_CONFIRMED = _PAGE.partition("\n## Confirmed on real brokers\n")[2].partition("\n## ")[0]
+#: A flaw's heading -> its text.
+_FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:])
+_REAL_RUNS = ROOT / "tests" / "harness" / "real" / "kafka" / "managed" / "test_target.py"
+
+
+def is_run_on_real_brokers(command: str) -> bool:
+    """Return whether the command names a conformance test, or a schedule or reproduction that one runs."""
+    words = shlex.split(command)
+    if words[0] == "pytest":
+        return "pytest.mark.conformance" in (ROOT / words[1]).read_text()
+    name = next(words[place + 1] for place, word in enumerate(words) if word in ("--schedule", "--flaw"))
+    return f'"{name}": ' in _REAL_RUNS.read_text()
+
+
+def test_the_page_lists_confirmed_flaws() -> None:
+    assert {"LATE-ALTER-PARTITION", "MIG-QUOTA-REMOVAL"} < _FLAWS.keys()
+
+
+@pytest.mark.parametrize("flaw", _FLAWS)
+def test_a_confirmed_flaw_has_a_command(flaw: str) -> None:
+    commands = re.findall(r"^ *((?:pytest|fencepost real kafka) .*)", _FLAWS[flaw], re.MULTILINE)
+    assert commands
+    assert all(map(is_run_on_real_brokers, commands))
