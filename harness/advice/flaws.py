@@ -145,7 +145,9 @@ _FLAWS = (
         (4, 0),
         seen=((4, 1), (4, 4)),
     ),
-    _Flaw("LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1), (4, 4))),
+    _Flaw(
+        "LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1), (4, 4))
+    ),
     _Flaw(
         "LATE-REGISTRATION",
         "kraft",
