@@ -1,7 +1,7 @@
 """Deadlines: what must happen, from when, within what time, and which nodes it needs.
 
 A checker starts a clock when something becomes due, and stops it when that has happened. `FaultWindows` decides what
-faults excuse: a clock counts only from when the nodes that it needs are healthy. Example: the limit is 2 s, the clock
+faults postpone: a clock counts only from when the nodes that it needs are healthy. Example: the limit is 2 s, the clock
 starts at 5 s, and a needed node is paused from 6 s to 9 s. The deadline is 11 s.
 
 The rules that begin with "After the faults" share one clock: it starts at the heal, and ends with the recovery period.
@@ -55,7 +55,7 @@ class Deadline:
 class DeadlineChecker(BaseChecker):
     """Reports each clock that runs past its deadline, once. A subclass calls `start` and `stop`.
 
-    It also gets all faults and process events, so that a fault does not excuse a deadline that had already passed.
+    It also gets all faults and process events, so that a fault does not hide a deadline that had already passed.
     """
 
     consumes = frozenset({"node-started", "node-stopped", "node-paused", "node-resumed"})
@@ -68,7 +68,7 @@ class DeadlineChecker(BaseChecker):
         #: (deadline, node, key) -> the event at which its clock last started
         self.clocks: dict[tuple[Deadline, int, str], Event] = {}
         self._missed: set[tuple[Deadline, int, str, int]] = set()
-        #: No deadline is before `_next_us`. None would be before `_earliest_us` even if nothing excused a node.
+        #: No deadline is before `_next_us`. None would be before `_earliest_us` even if no fault postponed it.
         self._next_us = self._earliest_us = FOREVER_US
         self._last: Event | None = None
 

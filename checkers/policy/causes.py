@@ -9,7 +9,7 @@ class Reason:
     """A known limit of what Kafka promises.
 
     name: as results show it. description: one sentence for users.
-    is_by_design: Kafka, as it was configured, accepts this loss. `--no-excuses` makes it a violation.
+    is_by_design: Kafka, as it was configured, accepts this loss. `--strict` makes it a violation.
     """
 
     name: str

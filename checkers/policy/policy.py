@@ -61,11 +61,11 @@ def _known_reason(policy: Policy, finding: Finding, decision: Decision) -> Decis
     return Decision(finding.cause.reason)
 
 
-def _no_excuses(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
-    """With `--no-excuses`, a loss that Kafka accepts by design is a violation."""
+def _strict(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
+    """With `--strict`, a loss that Kafka accepts by design is a violation."""
     if decision.reason is None or not decision.reason.is_by_design or policy.accepts_losses_by_design:
         return None
-    return Decision(after="This is a violation because of --no-excuses.")
+    return Decision(after="This is a violation because of --strict.")
 
 
 def _permitting_setting(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
@@ -92,7 +92,7 @@ def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) ->
 #: A step returns None to keep the decision. The reference shows these docstrings.
 STEPS: tuple[Callable[[Policy, Finding, Decision], Decision | None], ...] = (
     _known_reason,
-    _no_excuses,
+    _strict,
     _permitting_setting,
     _forced_fault,
     _catastrophic_fault,

@@ -1,4 +1,4 @@
-"""The tracker that decides what faults excuse. It knows since when no fault affects a node or a link.
+"""The tracker that decides which deadlines faults postpone. It knows since when no fault affects a node or a link.
 
 A node is *healthy* while its process runs, is not paused, and no fault affects it. A group of nodes is healthy if, in
 addition, no fault affects a link between them. Example: broker 2 was disconnected from voter 101 from 5 s to 8 s. The
@@ -214,7 +214,7 @@ class FaultWindows(Consumer):
     # --- queries ------------------------------------------------------------------------------------------------------
 
     def ready_since(self, needs: Needs) -> int:
-        """Return the time (microseconds) from which nothing excuses these nodes. It may be in the future."""
+        """Return the time (microseconds) from which no fault affects these nodes. It may be in the future."""
         if needs.only_timers:
             since_us = max(map(self._punctual_since, needs.nodes))
         else:

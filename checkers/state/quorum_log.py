@@ -168,7 +168,7 @@ class QuorumLedger:
         replaced = wiped and not (isinstance(event, ev.DiskLost) and event.damaged)
         self.losses.append(VoterLoss(node, from_offset, end, wiped, event.index, replaced))
 
-    def excusing_losses(self, batch: Batch, forgotten: bool) -> list[VoterLoss]:
+    def explaining_losses(self, batch: Batch, forgotten: bool) -> list[VoterLoss]:
         """Return the disk wipes that make the loss of a committed batch expected; empty if it is not expected.
 
         forgotten: the batch is gone, and not only on too few voters. If the voter set can change, a replaced disk

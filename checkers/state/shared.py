@@ -21,7 +21,7 @@ class SharedState:
 
     timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
     metadata: the committed brokers, topics and partitions. voters: the voters of the metadata quorum.
-    ledger: the replicas' logs, and the committed and lost records. faults: what faults excuse.
+    ledger: the replicas' logs, and the committed and lost records. faults: what they affect.
     transactions: what clients saw of them. transaction_logs: their records, markers and states in the logs.
 
     A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.

@@ -1,9 +1,10 @@
-"""Generates `rules.md` from the registry of rules and from the policy."""
+"""Generates `rules.md` from the registry of rules, the checkers' docstrings and the policy."""
 
 from importlib import import_module
 
 from docs.generate.markdown import body, page
-from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
+from docs.generate.rule_notes import Note, all_notes
+from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, WITH_QUORUM, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.policy.causes import REASONS
 from fencepost.checkers.policy.policy import STEPS
@@ -14,11 +15,11 @@ _MODES = {
     WITH_QUORUM: "KRaft",
     WITH_ZOOKEEPER: "ZK",
     (KRAFT,): "KRaft-only",
-    (ZK,): "ZK-only",
-    (KRAFT, ZK): "",
     (MIGRATION,): "",
     (ENSEMBLE,): "ensemble",
 }
+#: A note of up to this many characters is repeated for each of its rules.
+_REPEATED = 330
 
 
 def render() -> str:
@@ -26,14 +27,16 @@ def render() -> str:
     subjects: dict[str, list[Rule]] = {}
     for rule in RULES:
         subjects.setdefault(_package(rule), []).append(rule)
-    sections = [part for package, rules in subjects.items() for part in _section(package, rules)]
+    notes = all_notes()
+    sections = [part for package, rules in subjects.items() for part in _section(package, rules, notes)]
     return page(
         "Rules",
-        "Violations have their rule's name. Three names apply to both the metadata quorum and "
-        "partitions. Parentheses give a rule's source (unless Kafka's manual) and scope:",
+        "A violation has the name of its rule. Below each rule are examples of violations, and its exceptions. "
+        "Three names apply to both the metadata quorum and partitions. "
+        "Parentheses give a rule's source (unless Kafka's manual) and scope:",
         "- *TLA+* is Kafka's TLA+ specifications, and *guide* is ZooKeeper's Programmer's Guide.\n"
         "- A rule is checked in every simulated mode unless it is marked *KRaft* or *ZK*. Both include migrations; "
-        "*KRaft-only* and *ZK-only* do not.\n"
+        "*KRaft-only* does not.\n"
         "- *real*: it is also checked on real Kafka. *ensemble*: it is checked only on real ZooKeeper.\n"
         "- *local*: it must hold even after a [catastrophic fault](schedules.md#beyond-what-is-promised).",
         *sections,
@@ -41,7 +44,7 @@ def render() -> str:
         "A finding is a violation unless these steps, in order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
         "Each reason covers [only what it concerns](../explanation/what-counts-as-lost.md), "
-        "and a check that it prevents is counted as skipped. "
+        "and a check that it prevents is counted as not checked. "
         "The known reasons are these. Kafka accepts those with \\* by design.",
         "\n".join(f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS),
     )
@@ -55,17 +58,26 @@ def _package(rule: Rule) -> str:
     return first.__module__.rpartition(".")[0]
 
 
-def _section(package: str, rules: list[Rule]) -> list[str]:
+def _section(package: str, rules: list[Rule], notes: list[Note]) -> list[str]:
     """Return the paragraphs of one subject. A remark that all its rules share is given once."""
     docstring = import_module(package).__doc__ or ""
     title = docstring.partition("\n")[0].rstrip(".")
     shared = [remark for remark in _remarks(rules[0]) if all(remark in _remarks(rule) for rule in rules)]
     shared = shared if len(rules) > 2 else []
-    parts = [f"## {title}", body(docstring), f"For all these rules: {'; '.join(shared)}." if shared else ""]
+    introduction, *limits = body(docstring).split("\n\n")
+    parts = [f"## {title}", introduction, f"For all these rules: {'; '.join(shared)}." if shared else ""]
     for rule in rules:
         own = "; ".join(remark for remark in _remarks(rule) if remark not in shared)
         parts.append(f"**{rule.name}**: {rule.statement}" + (f" ({own})" if own else ""))
-    return [part for part in parts if part]
+        parts.append("\n".join(_item(note, rule) for note in notes if rule in note.rules))
+    return [part for part in (*parts, *(f"*In this section:* {limit}" for limit in limits)) if part]
+
+
+def _item(note: Note, rule: Rule) -> str:
+    """A long note about several rules is printed only for the first."""
+    if rule is not note.rules[0] and (note.items or len(note.text) > _REPEATED):
+        return f"- The exceptions and limits of {note.rules[0].name} apply here too."
+    return "\n".join([f"- {note.text}", *(f"    - {item}" for item in note.items)])
 
 
 def _remarks(rule: Rule) -> list[str]:

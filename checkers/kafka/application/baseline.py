@@ -1,7 +1,8 @@
 """`--expect baseline` and `--expect final`: compares the output of a pipeline with that of a run without faults.
 
-Records are compared by key and value. `baseline` wants the same records, and those of a key in the same order. `final`
-wants the same last value for each key. A missing record or value counts only once the application is done.
+*SameOutput.* Records are compared by key and value. `baseline` wants the same records, and those of a key in the same
+order. `final` wants the same last value for each key. A missing record or value counts only once the application is
+done.
 """
 
 from collections import Counter

@@ -1,8 +1,10 @@
 """`--expect each`: each input of a pipeline has one output with the same id, and the records of a key keep their order.
 
-Topics are read as a consumer with read_committed would. A command may supply the ids of either side instead. An input
-without output is skipped only if every group that reads its partition has committed beyond it. Without commits, a
-later input must have an output, and the application must be done.
+*NoSkippedInput.* Topics are read as a consumer with `read_committed` would. An input without output is skipped only if
+every group that reads its partition has committed beyond it. Without commits, a later input must have an output, and
+the application must be done.
+
+A command may supply the ids of either side instead.
 """
 
 from collections import Counter

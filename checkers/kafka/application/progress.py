@@ -1,8 +1,13 @@
 """Checks that an application goes on after the faults.
 
-Example: a consumer leaves its loop at the first failed delivery, and its process stays alive. Its group has committed 9
-of 100 records. If that lasts for the time limit, the run is INVALID. If the run ends earlier, it is UNKNOWN. A test
-that reads a few records after the fault and then ends is VALID, with a note.
+*ConsumerProgress.* Example: a consumer leaves its loop at the first failed delivery, and its process stays alive. Its
+group has committed 9 of 100 records. If that lasts for the time limit, the run is INVALID. If the run ends earlier, it
+is UNKNOWN. A test that reads a few records after the fault and then ends is VALID, with a note.
+
+*ConsumerProgress*, *ProducerProgress.* The time limit counts from the end of the last fault, and starts again with each
+progress. It is the sum of the longest session, rebalance, produce and transaction timeouts that the clients sent, the
+brokers' session and lag timeouts, and 10 s; after a power loss, 60 s more. `--recover-within` replaces it. Only an
+offset commit shows a group's progress for certain.
 """
 
 from dataclasses import dataclass, field

@@ -6,11 +6,15 @@ Examples of violations:
   returns 5. An offset that no client committed is a violation too.
 - AcknowledgedMetadataWrite: a topic is created, and the final read does not list it.
 
-A write may be the last one unless another acknowledged write began after its acknowledgement. An indeterminate write
-may take effect at any time, or never. Brokers may have stale metadata, so a read of metadata must reflect only the
-writes that were acknowledged `GRACE_US` before it began. The verdict is UNKNOWN if a read omits a written offset or
-setting. A transaction writes its offsets. With auto-commit,
-the position after each poll counts as an indeterminate write.
+*CommittedOffsetReadable*, *AcknowledgedMetadataWrite.* A write may be the last one unless another acknowledged write
+began after its acknowledgement. An indeterminate write may take effect at any time, or never. The verdict is UNKNOWN if
+a read omits a written offset or setting.
+
+*CommittedOffsetReadable.* A transaction writes its offsets. With auto-commit, the position after each poll counts as an
+indeterminate write.
+
+*AcknowledgedMetadataWrite.* Brokers may have stale metadata, so a read must reflect only the writes that were
+acknowledged 5 s before it began.
 """
 
 from collections.abc import Iterable, Mapping

@@ -1,11 +1,11 @@
 """Checks that two members of a real group never own one partition, using their callbacks and the group's description.
 
-Example of a violation: consumer A is assigned orders-1, and then consumer B is, although A has neither revoked nor lost
-it. A description of the group then lists both as members, with orders-1 at B.
+*NoDoubleClientAssignment.* Example: consumer A is assigned orders-1, and then consumer B is, although A has neither
+revoked nor lost it. A description of the group then lists both as members, with orders-1 at B.
 
-A consumer that was removed from its group may go on reading, so callbacks alone prove nothing. The description must
-begin after both callbacks, and end before either consumer gives the partition up. A static member is exempt, because
-the group still lists it after it has left.
+*NoDoubleClientAssignment.* A consumer that was removed from its group may go on reading, so callbacks alone prove
+nothing. The description must begin after both callbacks, and end before either consumer gives the partition up. A
+static member is exempt, because the group still lists it after it has left.
 """
 
 from typing import Any

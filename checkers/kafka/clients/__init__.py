@@ -1,6 +1,5 @@
 """What clients see.
 
-See [What clients are promised](../explanation/what-clients-are-promised.md). Linearizability is not checked for offsets
-in an epoch whose coordinator loaded them twice, or for metadata writes after the quorum has lost committed metadata.
-DenialEnforced ends when a client asks to delete the ACL, and ignores `acks=0`.
+These rules compare the results of clients' requests with each other and with the cluster. See [What clients are
+promised](../explanation/what-clients-are-promised.md).
 """

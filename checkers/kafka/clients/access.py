@@ -1,16 +1,18 @@
 """Checks from the clients' results that DENY ACLs are enforced.
 
 `metadata.authorisation` checks the decisions that brokers make. This checker also finds a decision that is never made
-or is ignored. A denial is in force from when every broker has applied it until a client requests its deletion. (A
+or is ignored.
+
+*DenialEnforced.* A denial is in force from when every broker has applied it until a client requests its deletion. (A
 restarted broker applies it before it serves requests.) Every broker must refuse a request that starts in that time.
 
-Example: the ACL that denies User:client2 WRITE on clicks is at offset 40, and all brokers have applied offset 45. Then
-a produce of client 2 to clicks succeeds.
+*DenialEnforced.* Example: the ACL that denies User:client2 WRITE on clicks is at offset 40, and all brokers have
+applied offset 45. Then a produce of client 2 to clicks succeeds.
 
-A produce needs WRITE on the topic, and a poll needs READ on the topics that it returns. An offset commit needs READ on
-the group and on each topic. Reading offsets or settings needs DESCRIBE, which only a denial of DESCRIBE or ALL removes.
-A produce with acks=0 has no response and is not checked. ZooKeeper-mode brokers are not checked, because they do not
-report what they have applied.
+*DenialEnforced.* A produce needs WRITE on the topic, and a poll needs READ on the topics that it returns. An offset
+commit needs READ on the group and on each topic. Reading offsets or settings needs DESCRIBE, which only a denial of
+DESCRIBE or ALL removes. A produce with acks=0 has no response and is not checked. ZooKeeper-mode brokers are not
+checked, because they do not report what they have applied.
 """
 
 from collections.abc import Iterable, Iterator

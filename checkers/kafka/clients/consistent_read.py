@@ -1,10 +1,10 @@
 """Checks that a record stays at its offset once a consumer has read it.
 
-A record that a poll or a final read returns was below a high watermark. So every later leader must have it at that
-offset, and no consumer may read another record there. Example: a poll returns "p1-7" at offset 9 of orders-0 from a
-replaced leader. A later poll returns "p2-4" at offset 9 of the same topic id.
+*ConsistentRead.* A record that a poll or a final read returns was below a high watermark. So every later leader must
+have it at that offset, and no consumer may read another record there. Example: a poll returns "p1-7" at offset 9 of
+orders-0 from a replaced leader. A later poll returns "p2-4" at offset 9 of the same topic id.
 
-An empty poll proves nothing. Records whose loss is already recorded are not required.
+*ConsistentRead.* An empty poll proves nothing. Records whose loss is already recorded are not required.
 """
 
 from collections import defaultdict

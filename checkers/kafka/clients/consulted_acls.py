@@ -1,10 +1,13 @@
 """AclsConsulted: a request on a resource with ACLs succeeds only after a broker has checked them.
 
 `AclEnforced` sees only the decisions that are made. `DenialEnforced` needs a denied client that happens to send the
-right request, and a broker in KRaft mode. This rule finds a missing check in any request that succeeds. Example: an ACL
-allows everybody to use clicks. A produce of client 2 succeeds, and no broker has decided whether it may WRITE.
+right request, and a broker in KRaft mode. This rule finds a missing check in any request that succeeds.
 
-Only ACLs that reached every broker before the first fault count. A broker that restarts loads them before it serves.
+*AclsConsulted.* Example: an ACL allows everybody to use clicks. A produce of client 2 succeeds, and no broker has
+decided whether it may WRITE.
+
+*AclsConsulted.* Only ACLs that reached every broker before the first fault count. A broker that restarts loads them
+before it serves.
 """
 
 from typing import Any

@@ -1,9 +1,10 @@
 """NoFalseRefusal: a permanent refusal states a fact, and the fact must be true.
 
-Other rules accept such an error as a normal response, so a server that refuses too much would pass. Example: a broker
-expects the wrong sequence number. It refuses every second batch, and the producer bumps its epoch and continues.
+*NoFalseRefusal.* Other rules accept such an error as a normal response, so a server that refuses too much would pass.
+Example: a broker expects the wrong sequence number. It refuses every second batch, and the producer bumps its epoch and
+continues.
 
-An error is reported only if nothing in the history could explain it:
+*NoFalseRefusal.* An error is reported only if nothing in the history could explain it:
 
 - A topic or a group is not authorised, but no broker has denied anything.
 - A topic is unknown after all servers have recovered, but it was created before the heal and never deleted.

@@ -1,12 +1,12 @@
 """LatestOffsetCommitted: ListOffsets returns the end of the committed records (KIP-207).
 
-The offset is not above every high watermark of the partition. It is not below the records that were committed before
-the request, unless a later leader committed them. Example: a new leader responds with its high watermark of 7, although
-its predecessor had committed 9 records.
+*LatestOffsetCommitted.* The offset is not above every high watermark of the partition. It is not below the records that
+were committed before the request, unless a later leader committed them. Example: a new leader responds with its high
+watermark of 7, although its predecessor had committed 9 records.
 
-The response names no topic id, so the lower bound is not checked after a topic was created again. After a loss of
-records, or a leader's restart within its epoch (ZooKeeper mode), it follows only from what is committed afterwards. At
-read_committed the response is the last stable offset, which `LsoIsRight` checks.
+*LatestOffsetCommitted.* The response names no topic id, so the lower bound is not checked after a topic was created
+again. After a loss of records, or a leader's restart within its epoch (ZooKeeper mode), it follows only from what is
+committed afterwards. At read_committed the response is the last stable offset, which `LsoIsRight` checks.
 """
 
 from typing import Any

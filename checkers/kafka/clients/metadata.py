@@ -1,18 +1,19 @@
 """Checks that the clients' metadata writes are linearizable.
 
-A write that starts after another one was acknowledged must be committed after it, and a name belongs to one topic at a
-time. Example: the creation of "orders" is acknowledged at 5.0 s. An `alter-config` that starts at 6.0 s is committed at
-a lower offset.
+*MetadataWritesLinearizable.* A write that starts after another one was acknowledged must be committed after it, and a
+name belongs to one topic at a time. Example: the creation of "orders" is acknowledged at 5.0 s. An `alter-config` that
+starts at 6.0 s is committed at a lower offset.
 
-Writes are ordered by their committed records. An indeterminate write took effect if a committed record matches it; a
-note counts these writes. A record is left out if it matches several acknowledged writes.
+*MetadataWritesLinearizable.* Writes are ordered by their committed records. An indeterminate write took effect if a
+committed record matches it; a note counts these writes. A record is left out if it matches several acknowledged writes.
 
-In ZooKeeper mode, several deletions of one topic may succeed, because each finds the topic and waits until it is gone.
-A deletion that matches no client's request only frees the name. It comes from an operator, or from a new ZooKeeper-mode
-controller that finishes a deletion by name after the topic was recreated.
+*MetadataWritesLinearizable.* In ZooKeeper mode, several deletions of one topic may succeed, because each finds the
+topic and waits until it is gone. A deletion that matches no client's request only frees the name. It comes from an
+operator, or from a new ZooKeeper-mode controller that finishes a deletion by name after the topic was recreated.
 
 Reads are checked in `metadata.reads`, because a broker answers them from its own metadata image, which may be stale.
-Once the committed metadata contradicts itself (the quorum lost its disks), later writes are counted as skipped.
+
+*MetadataWritesLinearizable.* Once the quorum has lost committed metadata, later writes are counted as not checked.
 """
 
 from dataclasses import dataclass

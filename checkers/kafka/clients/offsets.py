@@ -13,10 +13,12 @@ offset. The first fetch of an epoch shows which offset the coordinator loaded.
 The coordinator's `offset-commit-accepted` events resolve an indeterminate commit. If it was never accepted, it is left
 out. If it was accepted, it may or may not be visible. A note counts both cases.
 
-An offset may disappear with a tombstone, or if a client asked to delete its topic. A fetch without requireStable
-may be stale until the high watermark covers what the coordinator loaded. Offsets in ZooKeeper are not checked here, and
-neither is an epoch in which the group's partition was loaded more than once. `StableOffsetFetch` checks the offsets
-that transactions commit.
+*CommittedOffsetLinearizable.* An offset may disappear with a tombstone, or if a client asked to delete its topic. A
+fetch without `requireStable` may be stale until the high watermark covers what the coordinator loaded. Offsets in
+ZooKeeper or in transactions have rules of their own.
+
+*CommittedOffsetLinearizable*, *CommitGenerationLinearizable.* An epoch in which the coordinator loaded the group's
+partition more than once is counted as not checked.
 """
 
 from dataclasses import dataclass

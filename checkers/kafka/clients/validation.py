@@ -1,8 +1,8 @@
 """Checks that invalid administrative requests are refused. Only the request itself is examined.
 
-A topic needs a legal name, at least one partition, and a separate broker for each replica. The replicas of a
-reassignment must be distinct, existing brokers. min.insync.replicas must be at least 1. Example: a client sets
-min.insync.replicas=0 for orders, and the request succeeds. From then on acks=all guarantees nothing.
+*InvalidRequestRefused.* A topic needs a legal name, at least one partition, and a separate broker for each replica. The
+replicas of a reassignment must be distinct, existing brokers. min.insync.replicas must be at least 1. Example: a client
+sets min.insync.replicas=0 for orders, and the request succeeds. From then on acks=all guarantees nothing.
 """
 
 import re

@@ -8,6 +8,9 @@ starts at offset 9. The next follower that asks where epoch 3 ends would keep tw
 *GroupStateMatchesLog.* Example: a coordinator loads a group twice and keeps a member of the older record.
 
 *TxnStateMatchesLog.* Example: the record of a decision lacks the next producer id, so a failover would forget that id.
+
+*LogStateMatchesLog.* The producer state of a compacted log is counted as `not-observed`, because a replica may or may
+not remember the removed batches.
 """
 
 from collections.abc import Sequence

@@ -1,16 +1,16 @@
 """MetadataMatchesRecords: what nodes keep of the metadata equals a replay of the committed records or znodes.
 
-`StateMachineDeterminism` compares nodes with each other, so it misses a mistake that all of them make. Example: every
-image keeps the settings of a deleted topic, and a new topic of that name inherits them.
+*MetadataMatchesRecords.* Example: every image keeps the settings of a deleted topic, and a new topic of that name
+inherits them. `StateMachineDeterminism` misses that, because it compares nodes with each other.
 
-A KRaft image is compared at its offset. In ZooKeeper mode, caches have no offset and follow the znodes with a delay. So
-a new controller's context is compared in the rows that have not changed since its election, and all caches are compared
-at the end of the run in the rows that have not changed for `GRACE_US`. The settings and ACLs of a healthy broker are
-also compared at each step of a migration.
+*MetadataMatchesRecords.* A KRaft image is compared at its offset. In ZooKeeper mode, caches have no offset and follow
+the znodes with a delay. So a new controller's context is compared in what has not changed since its election, and all
+caches are compared at the end of the run in what has not changed for a second. The settings and ACLs of a healthy
+broker are also compared at each step of a migration.
 
-Kafka writes a setting or an ACL to its znode, and then creates a notification (AdminZkClient.changeEntityConfig). If
-the writer dies between the two, running brokers never learn of the change. So a cache is not compared in the settings
-or ACLs of a resource whose change was indeterminate.
+*MetadataMatchesRecords.* Kafka writes a setting or an ACL to its znode, and then creates a notification. If the writer
+dies between the two, running brokers never learn of the change. So a difference in a resource whose change was
+indeterminate is counted as `not-observed`.
 """
 
 from collections.abc import Collection, Mapping

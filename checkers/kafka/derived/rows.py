@@ -1,9 +1,10 @@
 """Compares the rows of a `derived-state` with the rows of its source.
 
-*IndexMatchesSource.* An index that is updated step by step equals a scan of the data that it indexes.
+An index that is updated step by step equals a scan of the data that it indexes.
 
 The history has neither a broker's metadata log nor the data of znodes, so the node reports the scan with the index.
-Example: a voter truncates its log, and its epoch index keeps the removed epoch.
+
+*IndexMatchesSource.* Example: a voter truncates its log, and its epoch index keeps the removed epoch.
 
 A ZooKeeper server's sessions are compared with the history: a tree has no session that was closed.
 """

@@ -1,6 +1,13 @@
 """Compares the coordinator of a classic group with the requests that it got, and with its responses.
 
-Each coordinator is followed from its load or from a generation that it began. So these rules hold after a loss too.
+*GroupFollowsRequests.* Example: a generation begins without a member that waits for the response to its JoinGroup. Or
+the stored assignment is not the one that the group's leader has sent.
+
+*GroupResponseIsTrue.* Example: a heartbeat of generation 3 succeeds in generation 4. Or a member changes its
+subscription, and gets the current generation without a rebalance.
+
+*GroupFollowsRequests*, *GroupResponseIsTrue.* This holds after a loss too, because each coordinator is followed from
+what it has loaded.
 """
 
 from collections.abc import Mapping, Sequence

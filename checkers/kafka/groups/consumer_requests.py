@@ -1,7 +1,9 @@
 """Compares the coordinator of a consumer group (KIP-848) with the requests that it got, and with its responses.
 
-A request is compared with the group just before and just after the coordinator handled it. So these rules hold after a
-loss too.
+A request is compared with the group just before and just after the coordinator handled it.
+
+*GroupFollowsRequests.* Example: in the consumer protocol, a coordinator takes a heartbeat that lists no partitions for
+a revocation.
 """
 
 from typing import Any

@@ -1,21 +1,25 @@
 """GroupEventuallyConverges: after the faults, one consumer owns each subscribed partition.
 
-In the consumer protocol, the group must also be Stable, and each consumer must own its target. Example: a consumer
-never sends a heartbeat again after an error. It is removed, and goes on reading what another consumer now owns.
+*GroupEventuallyConverges.* In the consumer protocol, the group must also be Stable, and each consumer must own its
+target. Example: a consumer never sends a heartbeat again after an error. It is removed, and goes on reading what
+another consumer now owns.
 
-A group is reported if it stays wrong, without any change, for a session and a request timeout into the second half of
-the recovery period; or if it is never right after the heal. The workload may go on changing the group meanwhile.
-Time does not count while the application of one of its consumers is busy, or waits in a slow operation, or while an
-ACL denies a request to the group.
+*GroupEventuallyConverges.* A group is reported if it stays wrong, without any change, for a session and a request
+timeout into the second half of the recovery period; or if it is never right after the heal. The workload may go on
+changing the group meanwhile. Time does not count while the application of one of its consumers is busy, or waits in a
+slow operation, or while an ACL denies a request to the group.
 
-A finding is an expected loss if the surviving nodes cannot serve the group's partition of __consumer_offsets, or if
-that partition has lost a record about one of its members, which has heard nothing new since.
+*GroupEventuallyConverges.* A finding is an expected loss if the surviving nodes cannot serve the group's partition of
+__consumer_offsets, or if that partition has lost a record about one of its members, which has heard nothing new since.
 
-Kafka does not promise these for a classic group, so they are not required:
+*GroupEventuallyConverges.* Kafka does not promise these for a classic group, so they are not required:
 
 - A member whose JoinGroup has no response counts as absent until that request times out.
 - The changed subscription of a replaced static member takes effect only at the next rebalance.
 - The leader notices new partitions only when its metadata expires.
+
+*GroupEventuallyConverges.* A group with a pipeline's worker is counted as `not-observed`, because a worker does not
+report its partitions.
 """
 
 from dataclasses import dataclass

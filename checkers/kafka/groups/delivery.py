@@ -9,9 +9,9 @@ not returned. If the consumer dies now, the group never gets that record.
 *CleanHandOver.* Example: a consumer commits offset 7 for a revocation, and returns the record at 7 while it waits for
 the response. The next owner returns that record again (KAFKA-14196).
 
-Consumers are taken to start at the earliest offset. A partition is not checked if a client asked to delete its topic,
-or set its offset from outside the group. A loss excuses only findings about the lost offsets, and a repetition after
-the loss of the group's commit.
+*AutoCommitNotAhead*, *CleanHandOver.* Consumers are taken to start at the earliest offset. A partition is counted as
+not checked if a client asked to delete its topic, or set its offset from outside the group or in a transaction. After a
+loss, only findings about the lost offsets are tolerated, and a repetition if the group's commit was lost.
 """
 
 from collections import defaultdict

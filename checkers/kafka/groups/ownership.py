@@ -3,9 +3,9 @@
 *NoDoubleClientAssignment.* Example: a late heartbeat of m1 lists what it owned before it gained orders-0. The
 coordinator takes it for the revocation of orders-0, and m2 gets the partition while m1 still reads it.
 
-A removed member may go on reading, so its claims up to that epoch do not count. Neither do claims from before an
-upgrade or a downgrade. In a classic group, both consumers must take part in the same generation, because a static
-member that misses a rebalance stays in the group.
+*NoDoubleClientAssignment.* A removed member may go on reading, so its claims up to that epoch do not count. Neither do
+claims from before an upgrade or a downgrade. In a classic group, both consumers must take part in the same generation,
+because a static member that misses a rebalance stays in the group.
 
 *LeaveTakesEffect.* Example: a coordinator acknowledges LeaveGroup and keeps the member until its session expires.
 """

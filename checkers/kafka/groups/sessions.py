@@ -1,4 +1,11 @@
-"""Compares the removal of a group's members, in both protocols, with what these members sent."""
+"""Compares the removal of a group's members, in both protocols, with what these members sent.
+
+*SilentMemberRemoved.* Example: a new coordinator starts no sessions for the members that it has loaded, so a crashed
+one keeps its partitions. Time does not count while the member waits for a response, or while the coordinator cannot
+write to its log.
+
+*NoEarlyTimeout.* For a group's member, the timeouts are those that it has asked for.
+"""
 
 from collections.abc import Iterable, Iterator
 from functools import partial

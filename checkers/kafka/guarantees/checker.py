@@ -124,7 +124,7 @@ class ClientGuarantees(Guarantees):
             return super().finish()
         losses = self.check_writes(self.reader.finish())
         for partition, found in losses.items():
-            # The simulation's reader leaves the reads of lost records out, so a weak write's loss excuses no other.
+            # The simulation's reader leaves the reads of lost records out, so a weak write's loss hides no other.
             has_losses = any(self._is_real or one.send.acks == ACKS_ALL for one in found.lost)
             self._check_reads(partition, has_losses)
         for _ in range(self._operations.lost_reads):

@@ -1,10 +1,10 @@
 """Finds the records that a topic has more often than the application wrote them.
 
-Example: broker 1 appends "p1-7" at offset 9 of orders-0 and the connection breaks. The retry is appended at offset 10.
-A retry may also go to another partition, so all partitions of a topic are compared together.
+*duplicate.* Example: broker 1 appends "p1-7" at offset 9 of orders-0 and the connection breaks. The retry is appended
+at offset 10. A retry may also go to another partition, so all partitions of a topic are compared together.
 
-For our own clients without idempotence, Kafka documents this as at-least-once delivery. It is an expected outcome with
-the reason `duplicate-without-idempotence`, and a violation with `--no-excuses`. Only committed copies count.
+*duplicate.* For Fencepost's own clients without idempotence, Kafka documents this as at-least-once delivery. It is
+tolerated as `duplicate-without-idempotence`, and is a violation with `--strict`. Only committed copies count.
 """
 
 from collections import Counter

@@ -1,10 +1,10 @@
 """Finds the promised records that a final log lacks.
 
-Example: "p1-7" is acknowledged at offset 57 of orders-0, and the final read has "p2-9" there.
+*NoAckedRecordLost.* Example: "p1-7" is acknowledged at offset 57 of orders-0, and the final read has "p2-9" there.
 
-Records are counted by content, so two equal ones need two copies. A missing record is lost if the log is whole, goes
-past its offset, or has a record that was sent after its acknowledgement. Otherwise it cannot be checked: a new leader's
-high watermark may lag, and retention, DeleteRecords or compaction may have removed it.
+*NoAckedRecordLost.* Records are counted by content, so two equal ones need two copies. A missing record is lost if the
+log is whole, goes past its offset, or has a record that was sent after its acknowledgement. Otherwise it cannot be
+checked: a new leader's high watermark may lag, and retention, DeleteRecords or compaction may have removed it.
 """
 
 from collections import Counter

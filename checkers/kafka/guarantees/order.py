@@ -1,8 +1,8 @@
 """Finds the records that are in a log behind one that their producer sent later.
 
-A producer may have several batches in flight. If one is refused or its leader dies, no later batch may be written
-before it. Example: client 1 sends "p1-4", "p1-5" and "p1-6" to orders-0 in three batches. In the end "p1-6" is at
-offset 9 and "p1-4" at offset 11.
+*ProducerOrder.* A producer may have several batches in flight. If one is refused or its leader dies, no later batch may
+be written before it. Example: client 1 sends "p1-4", "p1-5" and "p1-6" to orders-0 in three batches. In the end "p1-6"
+is at offset 9 and "p1-4" at offset 11.
 
 Only sends of one channel have an order. A record's place is that of its first send and of its first copy.
 """

@@ -5,8 +5,9 @@ come after every record that was acknowledged or read before it was sent. Exampl
 "p2-4" is sent afterwards and is acknowledged at offset 8. The offsets fix the only possible order, so no search is
 needed.
 
-*int-poll-skip*, *int-nonmonotonic-poll.* Example: a poll returns offsets 3 and 5 of orders-0, but "p1-2" is at offset
-4. Separate polls are not compared, because the group may rebalance between them.
+*int-poll-skip.* Example: a poll returns offsets 3 and 5 of orders-0, but "p1-2" is at offset 4.
+
+*int-poll-skip*, *int-nonmonotonic-poll.* Separate polls are not compared, because the group may rebalance between them.
 
 *RefusedRecordAbsent.* Example: "p1-7" fails with NOT_ENOUGH_REPLICAS, but the final read has it.
 """

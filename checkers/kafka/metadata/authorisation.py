@@ -1,13 +1,14 @@
 """Checks that brokers enforce the ACLs that they have applied (AclEnforced).
 
-Example: an ACL that denies User:client2 WRITE on orders is committed at offset 40. Broker 11 has applied offset 45, and
-still lets User:client2 write to orders.
+*AclEnforced.* Example: an ACL that denies User:client2 WRITE on orders is committed at offset 40. Broker 11 has applied
+offset 45, and still lets User:client2 write to orders.
 
 Each `authorised` event has the metadata offset that the broker had applied. The checker evaluates the ACLs that were
 committed at that offset. If no controller has reported that offset yet, the check waits until one does.
 
-Resources without any ACL are not checked, because allow.everyone.if.no.acl.found decides for them. In ZooKeeper
-mode, neither are those whose name or pattern has lost its last ACL: the broker does not know when that happened.
+*AclEnforced.* Resources without any ACL are not checked, because `allow.everyone.if.no.acl.found` decides for them. In
+ZooKeeper mode, a broker does not know when a name or pattern lost its last ACL. Its decisions about these are counted
+as `not-observed`.
 """
 
 from bisect import bisect_left

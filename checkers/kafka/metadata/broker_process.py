@@ -1,11 +1,14 @@
 """Checks what one process of a broker must remember, and how it must stop. Neither needs a fault to show.
 
-*EpochFencing.* `epoch_fencing` compares a request with the epoch that the receiver claims to have. Here that claim is
-compared with what the receiver has accepted. Example: broker 2 obeys the controller of epoch 4, and later still has
-epoch 3. It would obey the deposed controller too.
+`epoch_fencing` compares a request with the epoch that the receiver claims to have. Here that claim is compared with
+what the receiver has accepted.
+
+*EpochFencing.* Example: broker 2 obeys the controller of epoch 4, and later still has epoch 3. It would obey the
+deposed controller too.
 
 *ShutdownIsControlled.* Example: broker 2 gets SIGTERM and exits at once. Its partitions have no leader until the
-controller notices. In a migration, a broker that the quorum refuses exits like that.
+controller notices. A ZooKeeper-mode broker that has joined a migration may exit like that, because the quorum can
+refuse it.
 """
 
 from typing import Any

@@ -1,5 +1,7 @@
 """Checks that nodes refuse requests with stale epochs (EpochFencing, LeaderEpochMonotone).
 
+*EpochFencing.* It covers these cases:
+
 - Accepted requests. The leader epoch and the group generation must equal those of the receiver: an older sender is a
   zombie, and a newer one knows a later leader (KIP-320). Partition, broker and controller epochs must not be older.
   Example: broker 11 leads orders-0 in epoch 3, and counts a fetch that was sent in epoch 1 (KAFKA-7395).
@@ -13,8 +15,9 @@
   id), the broker's own epoch, and the epoch in which a controller writes. Example: a new controller resends its state,
   and broker 2, already the leader in epoch 4, starts epoch 4 again (KAFKA-1188).
 
-An epoch that is null or negative was not sent, and is not checked. The exception is a ZooKeeper-mode controller that
-sends no broker epoch: the checker then uses the receiver's last registration that this controller has read (KIP-380).
+*EpochFencing.* An epoch that is null or negative was not sent, and is not checked. The exception is a ZooKeeper-mode
+controller that sends no broker epoch: the checker then uses the receiver's last registration that this controller has
+read (KIP-380).
 """
 
 from typing import Any

@@ -7,8 +7,10 @@ Examples of violations:
   correct broker serves no client before it has applied its new registration, which has a later offset.
 - AcknowledgedMetadataWrite: a controller acknowledges `create-topic` before the record is committed, and is deposed.
 
-A ZooKeeper-mode broker reports offset -1, so its list of topics and the order of its reads are not checked. `entries`
-checks the settings, quotas, credentials and ACLs that clients read and write.
+*CommittedMetadataRead*, *MonotonicMetadataRead.* A ZooKeeper-mode broker reports no offset, so its list of topics and
+the order of its reads are not checked.
+
+`entries` checks the settings, quotas, credentials and ACLs that clients read and write.
 """
 
 from collections.abc import Mapping

@@ -1,7 +1,8 @@
 """Checks that each controller epoch has one controller, which starts from the complete metadata.
 
-The controller epoch is the quorum's epoch in KRaft mode, and the content of /controller_epoch in ZooKeeper mode. A node
-acts as the controller when it claims the epoch, writes metadata, or (in ZooKeeper mode) sends requests to brokers.
+*SingleControllerPerEpoch.* The controller epoch is the quorum's epoch in KRaft mode, and the content of
+/controller_epoch in ZooKeeper mode. A node acts as the controller when it claims the epoch, writes metadata, or (in
+ZooKeeper mode) sends requests to brokers.
 
 Examples of violations:
 

@@ -9,8 +9,8 @@ Examples of violations:
 - RolledBackWhole: the controllers stop before the last ISR change is written, and a replica that lacks records is
   elected.
 
-A topic that a ZooKeeper-mode broker creates during the handover is exempt. The quorum never has it, and it is removed
-without an acknowledgement.
+*WrittenBehind.* A topic that a ZooKeeper-mode broker creates during the handover is exempt. The quorum never has it,
+and it is removed without an acknowledgement.
 """
 
 from typing import Any

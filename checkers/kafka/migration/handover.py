@@ -6,8 +6,8 @@ Examples of violations:
   so two producers get the same id (KAFKA-15552).
 - OneSideDecides: the quorum creates a topic while the ZooKeeper-mode controller is still active.
 
-The comparison covers topics and their ids, partitions (leader, leader epoch, ISR, replicas), settings, ACLs, quotas,
-SCRAM credentials and the next producer id. Topics that a client has asked to delete are exempt.
+*MetadataArrivesWhole.* The comparison covers topics and their ids, partitions (leader, leader epoch, ISR, replicas),
+settings, ACLs, quotas, SCRAM credentials and the next producer id. Topics that a client has asked to delete are exempt.
 """
 
 from typing import Any

@@ -1,10 +1,11 @@
 """Checks that the quorum's controller makes ZooKeeper-mode brokers delete their old replicas (NoStrayReplica).
 
-Example: orders-0 is reassigned from broker 3 to broker 4. The controller asks broker 3 to stop its replica, but not to
-delete it. The old log then blocks a new topic of the same name on broker 3.
+*NoStrayReplica.* Example: orders-0 is reassigned from broker 3 to broker 4. The controller asks broker 3 to stop its
+replica, but not to delete it. The old log then blocks a new topic of the same name on broker 3.
 
-The time limit restarts when the broker's registration changes, and when its log directory is repaired. It runs only
-while a controller does dual writes and reaches the broker and majorities of the quorum and the ensemble.
+*NoStrayReplica.* For a ZooKeeper-mode broker in a migration, the time limit restarts when its registration changes, and
+when its log directory is repaired. It runs only while a controller does dual writes and reaches the broker and
+majorities of the quorum and the ensemble.
 """
 
 from collections.abc import Iterator

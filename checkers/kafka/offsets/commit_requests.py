@@ -1,4 +1,11 @@
-"""Compares a coordinator's commits and expiries with the requests that it got."""
+"""Compares a coordinator's commits and expiries with the requests that it got.
+
+*CommitAppendedAsSent.* Example: a coordinator drops the member id of a transaction's commit, and so accepts it from a
+member that it has removed. A commit of which some offsets were refused is not checked.
+
+*OffsetKeptForRetention.* The retention counts from the commit, or from when a classic group became empty. A commit may
+have its own. Example: a new coordinator forgets when the group became empty, and counts from its last commit.
+"""
 
 from typing import Any, NamedTuple
 

@@ -1,15 +1,15 @@
 """Checks that committed consumer offsets can be read back.
 
-*CommittedOffsetReadable* applies to fetches that start after the acknowledgement. Commits, including indeterminate
+*CommittedOffsetReadable.* It applies to fetches that start after the acknowledgement. Commits, including indeterminate
 ones, are ordered by their records in __consumer_offsets. A tombstone counts as a commit of "no offset". Example: a
 commit of offset 7 is acknowledged in coordinator epoch 4, and its record is at offset 31. A later fetch in epoch 5
 returns 5, whose record is at offset 22. An older coordinator may return a stale offset, but only one that was committed
 in its epoch or earlier.
 
-The rule is violated even without a fetch if a coordinator acknowledges a commit whose record it has truncated, and
-which no leader has committed (KAFKA-20634). The next commit would hide that loss.
+*CommittedOffsetReadable.* The rule is violated even without a fetch if a coordinator acknowledges a commit whose record
+it has truncated, and which no leader has committed (KAFKA-20634). The next commit would hide that loss.
 
-Exemptions:
+*CommittedOffsetReadable.* An offset may disappear if it expires or is deleted. These are exempt too:
 
 - A fetch without requireStable, until the high watermark covers what the coordinator loaded.
 - The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
@@ -18,9 +18,10 @@ Exemptions:
   was lost in an expected loss. A replica that truncates the later record does not get the earlier one back.
 - The offsets of a transaction count as indeterminate commits. `StableOffsetFetch` says when they must be visible.
 
-For offsets in ZooKeeper (before Kafka 0.9), the commit's zxid replaces the record's offset, and the server's last zxid
-replaces the coordinator epoch. A server may lag, but it must return what it has applied. Example: the commit of offset
-7 has zxid 0x100000031, and a server at zxid 0x100000040 returns 5. With dual commit, each store is checked separately.
+*CommittedOffsetReadable.* For offsets in ZooKeeper (before Kafka 0.9), the commit's zxid replaces the record's offset,
+and the server's last zxid replaces the coordinator epoch. A server may lag, but it must return what it has applied.
+Example: the commit of offset 7 has zxid 0x100000031, and a server at zxid 0x100000040 returns 5. With dual commit, each
+store is checked separately.
 """
 
 from bisect import insort

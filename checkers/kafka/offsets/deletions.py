@@ -4,11 +4,12 @@
 topic, or from before its expiry. Example: `delete-group` is acknowledged, and the next coordinator loads the offsets
 again because it ignores tombstones.
 
-A coordinator that deleted an offset must not return it to a fetch with requireStable, until it loads again. After the
-tombstone is committed, that also holds for the stable fetches of later coordinators. It holds for its own other fetches
-if it committed the tombstone itself; a deposed coordinator does not learn what its successor commits. Kafka deletes a
-topic's offsets on a best-effort basis. So that is required only of a coordinator that accepted the commit, later
-dropped a replica of the deleted topic, and could write; and not of a ZooKeeper-mode broker that has joined a migration.
+*DeletedOffsetStaysDeleted.* A coordinator that deleted an offset must not return it to a fetch with requireStable,
+until it loads again. After the tombstone is committed, that also holds for the stable fetches of later coordinators. It
+holds for its own other fetches if it committed the tombstone itself; a deposed coordinator does not learn what its
+successor commits. Kafka deletes a topic's offsets on a best-effort basis. So that is required only of a coordinator
+that accepted the commit, later dropped a replica of the deleted topic, and could write; and not of a ZooKeeper-mode
+broker that has joined a migration.
 
 *DeletionRequested.* A coordinator writes a tombstone only if a client asked to delete that offset, its group or its
 topic. `CommittedOffsetReadable` finds offsets that vanish without a tombstone.

@@ -1,17 +1,18 @@
 """Checks consumer offsets in ZooKeeper, where a consumer owns a partition by holding its ephemeral znode.
 
-*CommittedOffsetNeverOverwrittenByStaleGeneration.* Ownership takes the place of generations. Example: consumer c1 is
-paused until its session expires, and c2 owns orders-0 from 5.0 s. At 6.0 s c1 resumes and commits its offset of
-orders-0. A session does not identify the consumer, so a write is checked only if it matches one open client operation.
+*CommittedOffsetNeverOverwrittenByStaleGeneration.* With offsets in ZooKeeper, ownership takes the place of generations.
+Example: consumer c1 is paused until its session expires, and c2 owns orders-0 from 5.0 s. At 6.0 s c1 resumes and
+commits its offset of orders-0. A session does not identify the consumer, so a write is checked only if it matches one
+open client operation.
 
 *CommittedOffsetMonotonePerOwner.* Example: c2 owns orders-0 and has committed 100. Then c1 commits 50. The owner itself
 may move the offset backwards, for example after a log truncation.
 
-*OffsetStoresAgree* is checked at each fetch of stable offsets. Example: a consumer commits offset 9 to Kafka and
+*OffsetStoresAgree.* It is checked at each fetch of stable offsets. Example: a consumer commits offset 9 to Kafka and
 crashes before it writes to ZooKeeper. Until the next commit, Kafka has 9 and ZooKeeper has 7.
 
-Kafka up to 0.8.2 promised none of this with offsets.storage=zookeeper or dual.commit.enabled=true. A violation shows
-the risk of these settings.
+*CommittedOffsetMonotonePerOwner*, *OffsetStoresAgree.* Kafka did not promise this with `offsets.storage=zookeeper` or
+`dual.commit.enabled=true`. A violation shows the risk of these settings.
 """
 
 from collections.abc import Mapping

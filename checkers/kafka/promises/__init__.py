@@ -1,4 +1,4 @@
 """Promises.
 
-They are checked when a node acts, so no crash is needed.
+A node may tell others only what it can keep. These rules are checked when the node acts, so a violation needs no crash.
 """

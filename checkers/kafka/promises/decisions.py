@@ -1,11 +1,12 @@
 """DecidedBeforeUsed: a node acts on a decision only after a majority has made it.
 
-The checks are at the moment of acting, so a leader that miscounts is found even if no second leader follows:
+*DecidedBeforeUsed.* A leader that miscounts is found even if no second leader follows. The rule covers these cases:
 
 - A leader of the quorum has the votes of a majority. A ZooKeeper leader has a majority in its epoch.
 - A ZooKeeper transaction is applied only after a majority has logged it.
 - A broker gets a partition epoch, a block of producer ids and, in ZooKeeper mode, a leader epoch only after its commit.
   A KRaft broker reads leader epochs from the log, which `MetadataLogMatching` checks.
+- A group's member gets an epoch or an assignment only after its commit in `__consumer_offsets`.
 """
 
 from collections import defaultdict

@@ -6,7 +6,7 @@
 follower truncates records that it has fetched from the leader of its current epoch. `VoteOncePerEpoch`,
 `MonotonicEpoch` and `ZkMonotonicEpoch` report the later damage.
 
-A node whose disk was wiped has promised nothing.
+*PromiseKept.* A node whose disk was wiped has promised nothing.
 """
 
 from typing import Any

@@ -1,11 +1,11 @@
 """Checks that a leader without a majority resigns in time, even during faults (StaleLeaderBoundedTime).
 
-Example: a firewall drops all packets to leader 1, whose own requests still arrive. It goes on leading, and the brokers
-that reach it treat it as the active controller.
+*StaleLeaderBoundedTime.* Example: a firewall drops all packets to leader 1, whose own requests still arrive. It goes on
+leading, and the brokers that reach it treat it as the active controller.
 
-The limit is 1.5 fetch timeouts. With four or more voters it is 3, because Kafka's CheckQuorum counts in windows that
-restart whenever enough voters have fetched. The checker adds half a fetch timeout, because `raft-fetch` is recorded at
-most that often for each voter. It adds another quarter for messages, timers and fsyncs.
+*StaleLeaderBoundedTime.* The limit is longer with four or more voters, because Kafka's CheckQuorum counts in windows
+that restart whenever enough voters have fetched. The checker adds half a fetch timeout, because a voter's fetches are
+recorded at most that often. It adds another quarter for messages, timers and fsyncs. Also:
 
 - The limit restarts after a pause, after a change of voters, and after the last fsync or timer that a fault delays.
 - A process that runs while its wall clock is moved is exempt until it stops, because Raft's timers use that clock.

@@ -8,9 +8,12 @@ Examples of violations:
   candidate 3 (VOTE-NOT-FSYNCED). Or a former leader votes again in its own epoch (KAFKA-10661).
 - MonotonicEpoch: voter 2 is in epoch 5, loses power, and restarts in epoch 4.
 
-A voter whose `quorum-state` file is wiped may forget its epoch and its earlier votes. A second leader is then an
-expected loss only if fewer than n - majority + 1 voters still remember their vote for the first. Where voters can
-change, a wiped disk explains no second vote or leader, because a node with an empty disk is no longer a voter.
+*ElectionSafety*, *SingleLeader*, *VoteOncePerEpoch*, *MonotonicEpoch.* In a static quorum, a voter with a wiped disk
+may forget its epoch and its votes. A second leader is then an expected loss only if the voters that remember their vote
+could not have prevented it.
+
+Where voters can change, a wiped disk explains no second vote or leader, because a node with an empty disk is no longer
+a voter.
 """
 
 from typing import Any

@@ -418,7 +418,7 @@ class RaftLogRules(BaseChecker):
         self, rule: Rule, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None
     ) -> None:
         """Report the loss of a committed batch. Its cause is the wiped disks, if they have left too few copies."""
-        losses, cause = self._ledger.excusing_losses(batch, rule != MAJORITY), NO_CAUSE
+        losses, cause = self._ledger.explaining_losses(batch, rule != MAJORITY), NO_CAUSE
         if losses:
             wiped = _nodes(sorted({loss.node for loss in losses}))
             cause = Cause(

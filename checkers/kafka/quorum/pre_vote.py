@@ -1,11 +1,11 @@
 """Checks that pre-vote protects a working leader from needless elections (LeaderStability).
 
-Example: voter 3 is partitioned for some seconds and raises its epoch from 4 to 9. When the link is back, it deposes the
-healthy leader 1.
+*LeaderStability.* Example: voter 3 is partitioned for some seconds and raises its epoch from 4 to 9. When the link is
+back, it deposes the healthy leader 1.
 
-With pre-vote (KIP-996), a voter asks whether it could win before it becomes a candidate. The leader refuses, and so
-does each follower that has fetched from it in this epoch. The checker calls these voters loyal. It reports a candidate
-if, without the voters that were loyal before its pre-vote began, no majority remains.
+*LeaderStability.* With pre-vote, a voter asks whether it could win before it becomes a candidate. The leader refuses,
+and so does each follower that has fetched from it in this epoch. The checker calls these voters loyal. It reports a
+candidate if, without the voters that were loyal before its pre-vote began, no majority remains. In detail:
 
 - A follower has fetched if it has appended a batch or moved its high watermark.
 - Any change of state ends a voter's loyalty, including the adoption of a higher epoch from a request.

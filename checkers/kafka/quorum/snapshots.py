@@ -11,9 +11,9 @@ Examples of violations:
   record twice, or misses one (KAFKA-14618).
 - NoSnapshotWhileStarting: broker 2 starts, and writes a snapshot after each batch that it reads.
 
-Images are compared by digest, at the end of the history. Control records do not change the image, so each snapshot is
-compared with the nearest known image at or below its offset. It is skipped if metadata records were written between the
-two.
+*SnapshotEquivalence.* Images are compared by digest, at the end of the history. Control records do not change the
+image, so each snapshot is compared with the nearest known image at or below its offset. It is skipped if metadata
+records were written between the two.
 """
 
 from bisect import bisect_left, bisect_right

@@ -1,7 +1,9 @@
 """Checks that healthy nodes recover within a time limit, even while other nodes are failing.
 
-ControllerBoundedTime applies while a majority of the quorum is healthy (in ZooKeeper mode: a majority of the ensemble,
-and one broker). The other rules also need an active controller that reaches this majority, and the brokers involved.
+*ControllerBoundedTime.* In ZooKeeper mode it also needs one healthy broker.
+
+*UnfencedBoundedTime*, *LeaderBoundedTime*, *IsrBoundedTime*, *CoordinatorBoundedTime*, *CommitBoundedTime.* This needs
+an active controller that reaches a healthy majority of the quorum or the ensemble, and the brokers involved.
 
 Examples of violations:
 
@@ -13,8 +15,11 @@ Examples of violations:
 - CommitBoundedTime: broker 3 cannot reach its leader, but stays in the ISR for longer than replica.lag.time.max.ms.
   Every write with acks=all times out.
 
-The limits are the header's `recovery_us`, which follow from the configuration. The package's docstring says when they
-restart.
+*ControllerBoundedTime*, *UnfencedBoundedTime*, *LeaderBoundedTime*, *IsrBoundedTime*, *CoordinatorBoundedTime*,
+*CommitBoundedTime.* The limit follows from the configuration (`recovery_us` in the history's header). It restarts after
+a fault on the nodes involved, after a change of controller, after an election with an unhealthy candidate, and when an
+unhealthy leader is replaced. Broken connections, ZooKeeper's own failover and the old session of a restarted replica
+get extra time. A failed log directory exempts only its own replicas.
 """
 
 from collections import defaultdict

@@ -16,7 +16,8 @@ Examples of violations:
 - ReassignmentEnds: orders-0 moves from broker 1 to broker 4, and keeps both replicas forever.
 - NoStrayReplica: broker 1 keeps its log of orders-0 after the move.
 
-The last two are not checked in ZooKeeper mode. There a broker keeps a log until the controller asks it to delete it.
+*ReassignmentEnds*, *NoStrayReplica.* This is not checked in ZooKeeper mode. There a broker keeps a log until the
+controller asks it to delete it.
 """
 
 from bisect import bisect_right

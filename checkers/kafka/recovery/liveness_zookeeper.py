@@ -1,12 +1,15 @@
 """Checks that the cluster recovers after the faults have ended, in ZooKeeper mode.
 
-It differs from `liveness` in these rules:
+It differs from `liveness`: the leader is that of the ensemble, and LiveBrokerEventuallyRegistered replaces
+EventuallyUnfenced.
 
-- EventuallyLeaderElected is about the servers of the ensemble.
-- ControllerAvailability requires one active controller among the brokers, in the highest epoch that was ever won.
-- EventuallyMetadataConverges compares each broker's cache with the committed leader, epochs and ISR of each partition.
-- LiveBrokerEventuallyRegistered replaces EventuallyUnfenced. Example: a broker mistakes the znode of its previous
-  session for its own, and is unregistered when that session expires.
+*ControllerAvailability.* In ZooKeeper mode, that is the highest epoch that a broker has ever won.
+
+*EventuallyMetadataConverges.* In ZooKeeper mode, each broker's cache must have the committed leader, epochs and ISR of
+each partition.
+
+*LiveBrokerEventuallyRegistered.* Example: a broker mistakes the znode of its previous session for its own, and is
+unregistered when that session expires.
 """
 
 from typing import Any

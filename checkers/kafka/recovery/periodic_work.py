@@ -8,6 +8,8 @@ lacks a record that was appended at 5 s. By 9.5 s the leader must propose an ISR
 
 *PreferredLeaderRestored.* Example: broker 1, the first replica of orders-0, is back in the ISR at 5 s, and
 leader.imbalance.check.interval.seconds is 5. By 10 s a healthy controller must have elected it.
+
+*PreferredLeaderRestored.* In a migration, the interval begins again with each step.
 """
 
 from collections import Counter

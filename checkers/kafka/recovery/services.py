@@ -1,10 +1,17 @@
 """Tracks whether the operations of clients succeed after the faults. `liveness` reports the result.
 
 An operation is late if it begins in the second half of the recovery period or after it, or after all servers have
-recovered. For each kind of operation and each key (a partition, group or topic), one late success is enough. Example of
-a violation: a coordinator never completes a join, while its existing members continue normally.
+recovered.
 
-The package's docstring lists what does not count as a failure.
+*GroupEventuallyJoined.* Example: a coordinator never completes a join, while its existing members continue normally.
+
+*EventuallyWriteAcked*, *GroupEventuallyJoined*, *CommitEventuallyAccepted*, *CommitEventuallyReadable*,
+*EventuallyReadable*, *EventuallyAdministered.* One successful request for each partition, group or topic is enough, and
+a permanent refusal, such as a denial, counts as one. These are not failures:
+
+- a client's first error about a stale leader or generation;
+- a request still open at the end, within its timeout;
+- a request that began before its topic existed.
 """
 
 from collections import Counter, defaultdict

@@ -1,8 +1,10 @@
 """Work that the cluster has accepted or begun is finished by the end of the recovery period.
 
-A cluster can look healthy although it has ignored a request: a partition that was never reassigned has a leader and a
-full ISR. These rules are checked at `quiet-end`. A permanent fault excuses only its own node, and the groups whose
-partition is unavailable without that node.
+*ReassignmentTakesEffect.* Example: the controller acknowledges a reassignment and ignores it. The partition looks
+healthy, with a leader and a full ISR.
+
+These rules are checked at `quiet-end`. A permanent fault covers only its own node, and the groups whose partition is
+unavailable without that node.
 """
 
 from collections.abc import Iterable, Sequence

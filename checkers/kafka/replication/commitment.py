@@ -1,18 +1,18 @@
 """Checks that clients learn nothing of a record before it is committed.
 
-Each rule is checked immediately, even if no record is lost later. Examples of violations:
+Each rule is checked immediately, even if no record is lost later.
 
-*AnsweredOnceCommitted.* Broker 1 acknowledges "p1-7" at offset 9 of orders-0 while its high watermark is 9. If it dies
-now, no other replica has the record. For an offset commit, the high watermark of any replica counts.
+*AnsweredOnceCommitted.* Example: broker 1 acknowledges "p1-7" at offset 9 of orders-0 while its high watermark is 9. If
+it dies now, no other replica has the record. For an offset commit, the high watermark of any replica counts.
 
-*OnlyCommittedRead.* A poll returns offset 9 of orders-0, but no replica's high watermark was ever above 9. The next
-leader may write another record there.
+*OnlyCommittedRead.* Example: a poll returns offset 9 of orders-0, but no replica's high watermark was ever above 9. The
+next leader may write another record there.
 
-*OnlyCommittedOffsetsFetched.* A commit of offset 7 still waits for replication, but an offset fetch already returns 7.
-The coordinator dies, and the next one returns 5.
+*OnlyCommittedOffsetsFetched.* Example: a commit of offset 7 still waits for replication, but an offset fetch already
+returns 7. The coordinator dies, and the next one returns 5.
 
-*HighWatermarkWithinLog.* A follower whose log ends at 9 copies the leader's high watermark of 12. If it is elected, it
-treats the next three records as committed as soon as it writes them.
+*HighWatermarkWithinLog.* Example: a follower whose log ends at 9 copies the leader's high watermark of 12. If it is
+elected, it treats the next three records as committed as soon as it writes them.
 """
 
 from typing import Any

@@ -1,15 +1,20 @@
 """Checks that committed records are not lost.
 
-*LeaderCompleteness*, *NoCommittedRecordLostGlobally.* Example: "p1-7" at offset 9 is below the high watermark of broker
-1 in epoch 3, with the ISR {1, 2}. Broker 2 starts epoch 4 with a log that ends at 9. The second rule is also violated
-if no other replica has the record any more.
+*LeaderCompleteness.* Example: "p1-7" at offset 9 is below the high watermark of broker 1 in epoch 3, with the ISR {1,
+2}. Broker 2 starts epoch 4 with a log that ends at 9.
+
+*NoCommittedRecordLostGlobally.* Example: as for LeaderCompleteness, and broker 1 has lost its disk meanwhile.
 
 *TopicLastsUntilDeleted.* Example: a broker sends a deletion again after a timeout. The first copy is delayed until
 "orders" has been deleted and recreated, and it deletes the new topic.
 
-A topic may be removed if a client requested its deletion. That request must not have failed, and must have
-named the topic while it had this topic id. `state.loss_causes` finds the cause of any other loss. If a
-setting permits the loss, the violation names the setting.
+*LeaderCompleteness.* The records of a deleted topic may be lost only if a client requested the deletion. If a setting
+permits a loss, the violation names the setting.
+
+*TopicLastsUntilDeleted.* The request must not have failed, and must have named the topic while it had this topic id. In
+a migration, the rule holds for the topics that are created after the finalisation has begun.
+
+`state.loss_causes` finds the cause of any other loss.
 """
 
 from collections.abc import Iterable

@@ -1,25 +1,24 @@
 """Checks the members of each ISR and the leader. A batch of metadata records is checked as a whole.
 
-Examples of violations:
+*OnlyInSyncReplicasJoin.* Example: leader 1 has the high watermark 10 and proposes broker 3, whose log ends at 4.
+Usually broker 3 catches up before this causes harm.
 
-*OnlyInSyncReplicasJoin.* Leader 1 has the high watermark 10 and proposes broker 3, whose log ends at 4. Usually broker
-3 catches up before this causes harm.
+*IsrNeverEmpty.* Example: the last member of the ISR is fenced, and the ISR becomes {}. Now no broker can be elected
+cleanly.
 
-*IsrNeverEmpty.* The last member of the ISR is fenced, and the ISR becomes {}. Now no broker can be elected cleanly.
+*NoFencedBrokerInIsr.* Example: broker 3 restarts and registers as fenced, but the ISR stays {1, 2, 3} (KAFKA-18106).
 
-*NoFencedBrokerInIsr.* Broker 3 restarts and registers as fenced, but the ISR stays {1, 2, 3} (KAFKA-18106).
+*UncleanReplicaExcluded.* Example: leader 1 proposes broker 3 with broker epoch 20, and the proposal is delayed. Broker
+3 loses its disk and registers with epoch 31. Then the controller commits the proposal (KIP-903). Or: broker 3 loses
+committed records, is not the last member, and is still in the ISR after it has registered again.
 
-*UncleanReplicaExcluded.* Leader 1 proposes broker 3 with broker epoch 20, and the proposal is delayed. Broker 3 loses
-its disk and registers with epoch 31. Then the controller commits the proposal (KIP-903). Or: broker 3 loses committed
-records, is not the last member, and is still in the ISR after it has registered again.
+*ReplicationQuorumSuperset.* Example: the controller has committed the ISR {1, 2, 3}, but the current leader's maximal
+ISR is {1, 2}. It commits records without broker 3, which can be elected.
 
-*ReplicationQuorumSuperset.* The controller has committed the ISR {1, 2, 3}, but the current leader's maximal ISR is {1,
-2}. It commits records without broker 3, which can be elected.
+*IsrComparedAndSet.* Example: the controller removes broker 3 from the ISR and starts epoch 5. A proposal from epoch 4
+then overwrites that state, because the znode's version was not compared.
 
-*IsrComparedAndSet.* The controller removes broker 3 from the ISR and starts epoch 5. A proposal from epoch 4 then
-overwrites that state, because the znode's version was not compared.
-
-*NoFencedBrokerInIsr* and *UncleanReplicaExcluded* are not checked while ZooKeeper owns the metadata. There, a broker
+*NoFencedBrokerInIsr*, *UncleanReplicaExcluded.* This is not checked while ZooKeeper owns the metadata. There, a broker
 leaves its ISRs some time after its registration is gone, and the broker epochs of ISR members are not checked.
 """
 

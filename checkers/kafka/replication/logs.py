@@ -3,21 +3,22 @@
 *WeakIsr.* Example: leader 1 has the high watermark 10 and the ISR {1, 2}, but the log of replica 2 ends at 9. When the
 high watermark moves, the members of the maximal ISR are checked too (KIP-497).
 
-*StrongIsr* makes the same comparison with the controller's committed ISR, for the leader of the current epoch. It waits
-while that leader knows a newer ISR than the controllers have reported.
+*StrongIsr.* This is checked for the leader of the current epoch. The check waits while that leader knows a newer ISR
+than the controllers have reported.
 
-*LeaderCandidateCompleteness* covers ISR members and eligible leader replicas. Example: the ISR {1, 2} has committed
+*LeaderCandidateCompleteness.* It covers ISR members and eligible leader replicas. Example: the ISR {1, 2} has committed
 "p1-7" at offset 9. The controller has added replica 3, whose log ends at 9, but the leader does not wait for it.
 
 *MonotonicHighWatermark.* A follower's high watermark may decrease until its first successful fetch in an epoch. A
 truncation can lower it, and the first fetch sets it to the leader's, which may lag.
 
-Exemptions:
+*WeakIsr*, *StrongIsr*, *LeaderCandidateCompleteness*, *LogMatching.* These are exempt:
 
 - A replica that lost records in a disk fault, until it has fetched them again or has left the ISR. A broker that
   registers again leaves the controller's committed ISR, unless it is the last member.
 - A replica whose deletion was requested.
-- The offsets of a `Fork`. A difference there is an expected loss, and all other offsets are compared.
+- The offsets that a ZooKeeper-mode leader lost before it resumed its epoch, in a restart that the controller missed. A
+  difference there is an expected loss, and all other offsets are compared.
 - A replica that was reassigned and is still listed by a replaced leader. Its broker has deleted the log, and starts
   with an empty one if the replica is assigned to it again.
 - Records whose loss is already recorded. A replica may keep them only until it follows the leader that lacks them.

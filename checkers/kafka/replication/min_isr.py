@@ -6,8 +6,9 @@ acknowledges "p1-7", which no other replica has.
 *HighWatermarkNeedsMinIsr.* Example: with the ISR {1}, the high watermark passes "p1-7", which was written with acks=1.
 A consumer reads the record, and then broker 1 loses it in a power loss.
 
-The rules use the committed ISR as the leader knows it. The minimum is the configured value, but at most the number of
-replicas. If the setting was changed, the topic's lowest value counts, because a broker may not know the latest one.
+*AcksAllNeedsMinIsr*, *HighWatermarkNeedsMinIsr.* The ISR is the committed one as the leader knows it. The minimum is
+the configured value, but at most the number of replicas that the leader can know. If the setting was changed, the
+topic's lowest value counts, because a broker may not know the latest one.
 """
 
 from typing import Any

@@ -1,7 +1,7 @@
 """ReassignmentKeepsCopies: a reassignment adds first, and removes afterwards.
 
-Otherwise a partition has fewer copies for a while, which no other rule notices unless a fault hits just then. Example:
-orders-0 moves from [1, 2, 3] to [1, 4, 5]. Brokers 2 and 3 stop being replicas while the ISR is [1].
+*ReassignmentKeepsCopies.* Example: orders-0 moves from [1, 2, 3] to [1, 4, 5]. Brokers 2 and 3 stop being replicas
+while the ISR is [1]. No other rule notices the missing copies, unless a fault hits just then.
 """
 
 from fencepost.checkers.core.rule import Rule

@@ -1,4 +1,4 @@
 """Stability.
 
-Preferred elections, reassignments and requested changes are allowed.
+A cluster must not disturb its own healthy members.
 """

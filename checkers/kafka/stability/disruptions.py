@@ -1,12 +1,14 @@
 """NoNeedlessDisruption: a healthy member is not expelled, fenced or deposed.
 
-A disruption is needless if the member, the node that it reports to, and the quorum or the ensemble are all settled:
-nothing has ever affected them, or they have had the time to recover (`recovery_us` in the header). Faults on other
-nodes do not matter. Example: a follower of the quorum does not restart its fetch timeout, and gives up its leader five
-times a second. Every service still works at the end of the run.
+*NoNeedlessDisruption.* A disruption is needless if the member, the node that it reports to, and the quorum or the
+ensemble are all settled: nothing has ever affected them, or they have had the time to recover (`recovery_us` in the
+header). Faults on other nodes do not matter. Example: a follower of the quorum does not restart its fetch timeout, and
+gives up its leader five times a second. Every service still works at the end of the run.
 
-A kind of member is not checked if its timeout is too close to its heartbeat interval, and nothing is checked if the run
-simulates processing times: an overloaded cluster may miss its timeouts.
+*NoNeedlessDisruption.* A kind of member is not checked if its timeout is too close to its heartbeat interval, and
+nothing is checked if the run simulates processing times: an overloaded cluster may miss its timeouts.
+
+*NoNeedlessDisruption.* Preferred elections, reassignments and requested changes are allowed.
 """
 
 from collections.abc import Collection

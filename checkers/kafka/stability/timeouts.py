@@ -1,8 +1,9 @@
 """NoEarlyTimeout: a member is expelled for silence only after a whole timeout, which a new leader starts again.
 
-The rule holds during faults too, because it compares only times on one node. Example: a rebalance completes, its timer
-is not cancelled, and later expels every member of the stable group. Or a new controller fences a broker at once,
-because it did not restart the sessions. `NoSpuriousFencing` and `ZkSessionKept` check the time since the last contact.
+*NoEarlyTimeout.* The rule holds during faults too, because it compares only times on one node. Example: a rebalance
+completes, its timer is not cancelled, and later expels every member of the stable group. Or a new controller fences a
+broker at once, because it did not restart the sessions. `NoSpuriousFencing` and `ZkSessionKept` check the time since
+the last contact.
 """
 
 from typing import Any

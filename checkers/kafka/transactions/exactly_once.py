@@ -1,11 +1,12 @@
 """ExactlyOnceTransform: checks a consume-transform-produce pipeline, using only what the clients saw.
 
-Each worker writes one output for each input, and commits the outputs and the input offsets in one transaction. Example
-of a violation: worker A polls offset 7 of orders-0 and pauses. The group gives the partition to B, which commits an
-output for offset 7. Then A commits its output too.
+*ExactlyOnceTransform.* Each worker writes one output for each input, and commits the outputs and the input offsets in
+one transaction. Example: worker A polls offset 7 of orders-0 and pauses. The group gives the partition to B, which
+commits an output for offset 7. Then A commits its output too.
 
-The rule needs workers that read at read_committed, commit offsets only in transactions, and go back to the committed
-offsets after an abort. At read_uncommitted a worker also transforms aborted inputs; that is an expected outcome.
+*ExactlyOnceTransform.* The rule needs workers that read at read_committed, commit offsets only in transactions, and go
+back to the committed offsets after an abort. At read_uncommitted a worker also transforms aborted inputs; that is an
+expected outcome.
 """
 
 from typing import NamedTuple

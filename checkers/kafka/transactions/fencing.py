@@ -1,6 +1,6 @@
 """ProducerFencing, as far as clients can see it: a producer commits nothing once its successor is initialised.
 
-Example of a violation: producer A has the id "billing". Producer B initialises that id from 5.0 s to 5.1 s. A calls
+*ProducerFencing.* Example: producer A has the id "billing". Producer B initialises that id from 5.0 s to 5.1 s. A calls
 commit at 5.3 s, and succeeds. A commit that A called before 5.1 s may succeed, because it may have been decided first.
 """
 

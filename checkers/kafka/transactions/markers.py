@@ -10,7 +10,7 @@ Examples of violations:
 - NoPrecommittedRead: a poll returns a record whose COMMIT marker no high watermark has covered.
 - TxnAtomicity: the records of one transaction end with COMMIT, and its offsets with ABORT.
 
-A partition may forget a producer after producer.id.expiration.ms, and then accepts any epoch.
+*ProducerFencing.* A partition may forget a producer after `producer.id.expiration.ms`, and then accepts any epoch.
 """
 
 from typing import Any

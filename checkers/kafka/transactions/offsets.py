@@ -1,12 +1,14 @@
 """StableOffsetFetch: checks the fetches of offsets that transactions commit (KIP-447).
 
-No fetch returns an offset whose transaction is open or aborted. A fetch with requireStable also waits while an offset
-is pending, and returns no offset that is older, by the order of the log, than the last committed one. Example: offset 9
-of orders-0 is replicated, and its transaction is still open. A fetch that starts afterwards returns 5.
+*StableOffsetFetch.* No fetch returns an offset whose transaction is open or aborted. A fetch with requireStable also
+waits while an offset is pending, and returns no offset that is older, by the order of the log, than the last committed
+one. Example: offset 9 of orders-0 is replicated, and its transaction is still open. A fetch that starts afterwards
+returns 5.
 
-A fetch need not reflect what a later coordinator replicated, because a deposed coordinator may still respond.
+*StableOffsetFetch.* A fetch need not reflect what a later coordinator replicated, because a deposed coordinator may
+still respond.
 
-OffsetInUseNeverExpires: neither an offset nor its group expires while a transaction has it pending (KAFKA-19163).
+*OffsetInUseNeverExpires.* Neither an offset nor its group expires while a transaction has it pending (KAFKA-19163).
 """
 
 from typing import Any, NamedTuple

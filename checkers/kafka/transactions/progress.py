@@ -6,8 +6,9 @@ Examples of violations:
 - NoHangingTransaction: the final read of orders-0 waits for its whole timeout at the last stable offset 12, although
   the high watermark is 40.
 
-An operation is late as in `recovery.services`, and one late commit for each id is enough. On a real cluster, the
-attempts must have failed for the whole recovery period.
+*TxnEventuallyEnds.* One commit for each id is enough. On a real cluster, the attempts must have failed for the whole
+recovery period. A failed broker explains that only if one of the transaction's partitions needs it. If the
+coordinator's partition was not polled, the verdict is then UNKNOWN.
 """
 
 from typing import Any

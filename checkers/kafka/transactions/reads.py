@@ -2,7 +2,7 @@
 
 Examples of violations:
 
-- NoAbortedRead (G1a): a poll returns "p1-7", whose transaction never asked to commit.
+- NoAbortedRead: a poll returns "p1-7", whose transaction never asked to commit.
 - NoPrecommittedRead: a poll returns "p1-7" at 5.0 s, and its transaction calls commit at 5.2 s. This includes a
   transaction that polls its own record, and every cycle of transactions that polled each other's records (G1c).
 - NoCommittedRecordSkipped: a poll returns offsets 3 and 8, and another one has returned offset 5.

@@ -1,7 +1,17 @@
 """Compares a transaction coordinator with the requests that it got, and with its own log.
 
-These rules hold after a loss too, because they use only the records that the coordinator's log still has. A failed
-append stays in the log but not in memory, so a coordinator may be in any state since its last certain one.
+*TxnStateFollowsRequests.* Example: a coordinator writes PrepareCommit without one of the partitions that the producer
+has added. Or it gives a fenced producer its successor's epoch.
+
+*TxnResponseIsTrue.* Example: the append of PrepareCommit fails, and the commit is acknowledged all the same. Or the
+retry of a commit gets PRODUCER_FENCED.
+
+*TxnStateFollowsRequests*, *TxnResponseIsTrue.* This holds after a loss too, because only the records that the
+coordinator's log still has count. A failed append stays in the log but not in memory, so a coordinator may be in any
+state since its last certain one.
+
+*WrittenOnlyIfAdded.* Example: a leader appends a batch although its verification has failed, so no marker will end it.
+This is not checked with `transaction.partition.verification.enable=false`.
 """
 
 from collections.abc import Sequence

@@ -8,7 +8,8 @@ Examples of violations:
 - NoSpuriousFatalError: a coordinator aborts a transaction before its timeout, or expires an id early. Or a producer
   gets PRODUCER_FENCED, although it has no rival and did not time out. Or a transaction fails before any fault.
 
-In protocol version 1, a transaction may have to abort while a deposed coordinator still answers verifications.
+*NoSpuriousFatalError.* In protocol version 1, a transaction may have to abort while a deposed coordinator still answers
+verifications.
 """
 
 from itertools import pairwise

@@ -6,8 +6,8 @@ Examples of violations:
 - EphemeralLasts: the holder of a lock updates its znode and gets NoNode, although its session is alive.
 - EphemeralEnds: the lock of a crashed client is never released.
 
-EphemeralEnds is checked only at the end. If the leader that expired a session fails before the other servers know, the
-next leader gives the session a full timeout again.
+*EphemeralEnds.* It is checked only at the end. If the leader that expired a session fails before the other
+servers know, the next leader gives the session a full timeout again.
 """
 
 from itertools import pairwise

@@ -1,10 +1,10 @@
 """Checks that a real ensemble keeps acknowledged updates (NoAckedUpdateLost).
 
-Example: a write of version 7 is acknowledged. A server that never had it becomes the leader, and all clients then read
-version 6.
+*NoAckedUpdateLost.* Example: a write of version 7 is acknowledged. A server that never had it becomes the leader, and
+all clients then read version 6.
 
-A read counts only if its session has written since the faults ended, because such a read cannot be stale. The verdict
-is UNKNOWN if an updated znode has no such read.
+*NoAckedUpdateLost.* A read counts only if its session has written since the faults ended, because such a read cannot be
+stale. The verdict is UNKNOWN if an updated znode has no such read.
 """
 
 from typing import Any

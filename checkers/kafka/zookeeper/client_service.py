@@ -1,6 +1,7 @@
 """Checks that a real ensemble serves every client after the faults (ServesAfterHeal).
 
-Each client uses its own servers. Example: the servers never agree on a leader again, or one of them no longer starts.
+*ServesAfterHeal.* Each client uses its own servers. Example: the servers never agree on a leader again, or one of them
+no longer starts.
 """
 
 from typing import Any

@@ -6,8 +6,8 @@ Examples of violations:
   lost. An indeterminate update may explain a version that no other update created.
 - ZxidOrder: a partitioned server goes on acknowledging writes by itself. The order holds across all znodes.
 
-`client_reads` checks the reads, which may be stale. This is so even after a `sync`, because a leader that was paused
-and deposed can answer a `sync` before it notices.
+*LinearizableWrites.* Reads need not be linearizable. They may be stale even after a `sync`, because a leader that was
+paused and deposed can answer a `sync` before it notices.
 """
 
 from typing import Any

@@ -10,8 +10,8 @@ Examples of violations:
   ZOOKEEPER-4785). Both lose power, and the leader of epoch 6 never gets that history.
 - ZkNoIllegalState: a leader asks a server to truncate its log below its snapshot.
 
-A wiped disk makes a finding an expected loss only if fewer than n - majority + 1 other servers still had the end of the
-lost log, or the lost accepted epoch. A majority can then form without that knowledge.
+*ZkOneLeaderPerEpoch*, *ZkLogMatching*, *ZkCommittedTxnDurable.* A wiped disk makes a finding an expected loss only if a
+majority can then form without the lost transactions or epoch, and only in the epochs that existed then.
 """
 
 from typing import Any

@@ -1,8 +1,8 @@
 """ZkStatCurrent: a znode's stat shows every change up to the zxid of the response.
 
-A server that a client reconnects to decides by mzxid and pzxid whether a watch must fire. If all servers forget to
-update them, their trees are still equal, but the client never hears of the change. Example: session 7 is closed at zxid
-0x105, which removes /brokers/ids/2. A response at zxid 0x108 shows /brokers/ids with the pzxid 0x103.
+*ZkStatCurrent.* A server that a client reconnects to decides by mzxid and pzxid whether a watch must fire. If all
+servers forget to update them, their trees are still equal, but the client never hears of the change. Example: session 7
+is closed at zxid 0x105, which removes /brokers/ids/2. A response at zxid 0x108 shows /brokers/ids with the pzxid 0x103.
 """
 
 from typing import Any

@@ -3,11 +3,12 @@
 A controller's election raises /controller_epoch, and each of its writes is conditional on the version that this znode
 got then. All writes of epoch e must therefore come before the transaction that began epoch e + 1.
 
-Example: controller 1 claims epoch 3 and is paused. /controller is deleted, and controller 2 claims epoch 4 in
-transaction 900. Controller 1 resumes, and its change of orders-0 becomes transaction 905.
+*ZkWriteFencing.* Example: controller 1 claims epoch 3 and is paused. /controller is deleted, and controller 2 claims
+epoch 4 in transaction 900. Controller 1 resumes, and its change of orders-0 becomes transaction 905.
 
-A write is not checked if its transaction is unknown, for example because the response was lost. The history may show an
-election before or after the writes that it should have fenced, so both orders are checked.
+*ZkWriteFencing.* A write is not checked if its transaction is unknown, for example because the response was lost.
+
+The history may show an election before or after the writes that it should have fenced, so both orders are checked.
 """
 
 from typing import Any
