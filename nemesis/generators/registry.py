@@ -131,7 +131,7 @@ AT_COORDINATORS = (
     Entry("failing-appends", 3, cut_followers),
     Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
     Entry("failing-write", 2, fail_write),
-    Entry("unanswered-handovers", 3, chain(hold_request, repeat(hand_over, 2, 4))),
+    Entry("unanswered-handovers", 6, chain(hold_request, repeat(hand_over, 2, 4))),
 )
 #: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
 FIRST_START = Entry(
