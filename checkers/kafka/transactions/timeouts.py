@@ -77,7 +77,7 @@ class TransactionTimeouts(AfterFaults):
             while since.previous is not None and (since.why == "expired" or not self._is_in_memory(since)):
                 since = since.previous
             limit_us, words = self._timing.get("transactional_id_expiration_us", 0), f"{words} expired the id {key}"
-        waited_us = state.event.time_us - _last_update(since).event.time_us
+        waited_us = state.event.time_us - self._idle_since_us(since, state.why)
         if state.why == "expired" and since is before and since.name in _OPEN:
             words = f"{words}, although its state was {since.name}"
         elif waited_us + self.state.faults.clock_error_us < limit_us and since is not state:
@@ -85,6 +85,13 @@ class TransactionTimeouts(AfterFaults):
         else:
             return
         self.report(SPURIOUS, words, state.event, (since.event.index,), cause=self.cause_in((), [key], since.event))
+
+    def _idle_since_us(self, state: State, why: str) -> int:
+        """Return from when a timeout or an expiry counts. Until an append works, an id is as old as its request."""
+        if why == "expired" and not self._is_in_memory(state):
+            calls = self.state.timeline.earlier(state.event.index, ev.InitTransactions, key=state.event.key)
+            return min((call.time_us for call in calls), default=state.event.time_us)
+        return _last_update(state).event.time_us
 
     @handles(*COMPLETIONS)
     def _check_error(self, event: ev.Txn) -> None:
@@ -100,6 +107,8 @@ class TransactionTimeouts(AfterFaults):
             return
         if event.error == "TRANSACTION_ABORTABLE" and not event.fatal and self._may_be_misverified(transaction):
             return
+        if event.error == "INVALID_TXN_STATE" and not event.fatal and self._may_be_forgotten(took_us):
+            return
         self._disturbed.add(producer)
         # The producer's epoch is as old as its last success.
         earlier = self.state.timeline.earlier(event.index, ev.Txn, ev.InitTransactions, key=event.key)
@@ -110,6 +119,11 @@ class TransactionTimeouts(AfterFaults):
             f"rival, did not time out and had not expired{'' if is_state_error else ', and there had been no fault'}"
         )
         self.report(SPURIOUS, message, event, transaction.events, cause=self.cause_of(transaction, since=since))
+
+    def _may_be_forgotten(self, took_us: int) -> bool:
+        """Whether a verification can have outlasted producer.id.expiration.ms. The partition then forgets it."""
+        expiration_us = self._timing.get("producer_id_expiration_us")
+        return expiration_us is not None and took_us + self.state.faults.clock_error_us >= expiration_us
 
     def _may_be_misverified(self, transaction: Transaction) -> bool:
         """Whether a deposed coordinator still had the id loaded during a transaction of protocol version 1.
