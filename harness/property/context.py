@@ -21,6 +21,32 @@ class Desirable:
 
 
 @dataclass(slots=True)
+class UnreadRuns:
+    """The runs that are not valid, and that no test has looked at. is_watched: the plugin will ask for them.
+
+    words: by the run's `id`, a function that describes it. shared: those of a fixture that later tests get too.
+    """
+
+    is_watched: bool = False
+    words: dict[int, Callable[[], str]] = field(default_factory=dict)
+    shared: set[int] = field(default_factory=set)
+
+    def add(self, run: object, describe: Callable[[], str]) -> None:
+        """describe: a method of the run, which keeps its `id` in use."""
+        if self.is_watched:
+            self.words[id(run)] = describe
+
+    def discard(self, run: object) -> None:
+        """Note that a test has looked at the run."""
+        self.words.pop(id(run), None)
+        self.shared.discard(id(run))
+
+    def take(self) -> list[Callable[[], str]]:
+        """Remove and return those that no later test can get."""
+        return [self.words.pop(run) for run in list(self.words) if run not in self.shared]
+
+
+@dataclass(slots=True)
 class PytestContext:
     """The plugin's options and the running test.
 
@@ -29,7 +55,6 @@ class PytestContext:
     width: the terminal's columns that a failure message may use; None without a terminal.
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
     notes: those that all runs of these examples have had; None before the first run.
-    unread: for each run of the test that is not valid and that it has not looked at, a function that describes it.
     virtual_cluster: the arguments of the running test's markers of that name.
     """
 
@@ -41,7 +66,7 @@ class PytestContext:
     examples: "dict[Hashable, Evidence] | None" = None
     notes: list[str] | None = None
     virtual_cluster: dict[str, Any] = field(default_factory=dict)
-    unread: dict[int, Callable[[], str]] = field(default_factory=dict)
+    unread: UnreadRuns = field(default_factory=UnreadRuns)
 
 
 context = PytestContext()

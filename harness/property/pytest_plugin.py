@@ -9,7 +9,8 @@ pytest loads the plugin wherever Fencepost is installed. So it imports the simul
 
 import argparse
 import warnings
-from collections.abc import Generator, Hashable, Iterator
+from collections.abc import Callable, Generator, Hashable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -57,7 +58,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", _LIVE_MARKER)
     config.addinivalue_line("markers", _VIRTUAL_MARKER)
     context.seed, context.store = config.getoption("fencepost_seed"), Path(config.getoption("fencepost_store"))
-    context.folder = Path.cwd()
+    context.folder, context.unread.is_watched = Path.cwd(), True
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -74,20 +75,47 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     Check a run of `cluster`, and a `live_cluster` with faults, if the test has not asked for the verdict.
     """
     outer, examples = context.examples, dict[Hashable, "Evidence"]()
-    context.examples, context.notes, context.unread = examples, None, {}
+    context.examples, context.notes = examples, None
     try:
         yield
     finally:
-        context.examples = outer
-    for describe in list(context.unread.values()):
-        pytest.fail(
-            f"{describe()}\nThe test did not look at this run. Add .assert_valid(), or read its .verdict.",
-            pytrace=False,
-        )
+        context.examples, unread = outer, context.unread.take()
+    _fail_for_unread(unread, "The test did not look at this run")
     if (live := item.stash.get(_LIVE, None)) is not None:
         _judge_live_cluster(live)
     if examples or context.notes:
         _judge_examples(examples, context.notes or [], item)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]") -> Generator[None, object, object]:
+    """Any test that gets a fixture of a class or a module may look at its runs, so they count only at its end."""
+    unread, earlier = context.unread, set(context.unread.words)
+    value = yield
+    if fixturedef.scope != "function" and (own := unread.words.keys() - earlier - unread.shared):
+        unread.shared |= own
+        fixturedef.addfinalizer(partial(unread.shared.difference_update, own))
+    return value
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, object, object]:
+    """After an error or a skip, nobody can look at the runs of the test's own fixtures."""
+    if call.excinfo is not None:
+        context.unread.take()
+    return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown() -> Generator[None, None, None]:
+    """Check the runs of the fixtures that have ended, if no test has asked for the verdict."""
+    yield
+    _fail_for_unread(context.unread.take(), "A fixture made this run, and no test looked at it")
+
+
+def _fail_for_unread(unread: list[Callable[[], str]], why: str) -> None:
+    for describe in unread:
+        pytest.fail(f"{describe()}\n{why}. Add .assert_valid(), or read its .verdict.", pytrace=False)
 
 
 def _judge_live_cluster(live: "LiveCluster") -> None:

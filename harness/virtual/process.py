@@ -35,7 +35,7 @@ class Process:
     ) -> None:
         self.returncode: int | None = None
         self._on_output, self._limit_s = on_output, launch.MOST_STEP_S if has_limit else None
-        self._has_joined = False
+        self._has_joined = self._is_waiting = False
         self._last_words = b""
         with contextlib.ExitStack() as own, contextlib.ExitStack() as given:
             ours, theirs = socket.socketpair()
@@ -63,6 +63,7 @@ class Process:
 
         What it does that cannot be simulated is returned as its message, also if it could not send that.
         """
+        self._is_waiting = False
         if answer:
             with contextlib.suppress(OSError):
                 self._channel.send(*answer)
@@ -80,9 +81,15 @@ class Process:
         except BaseException:
             self.kill()  # after Ctrl-C in a step, its messages would be out of turn
             raise
-        self._has_joined = True
+        self._has_joined, self._is_waiting = True, messages[-1][0] == channel.WAIT
         self._read_output()
         return messages
+
+    def end(self, now_us: int) -> list[Message]:
+        """Like `kill`. Return its messages about the exceptions that nobody has got."""
+        messages = self.step(now_us, [(channel.KILL,)]) if self._is_waiting and self.returncode is None else []
+        self.kill()
+        return [one for one in messages if one[0] in (channel.UNHANDLED, channel.RESULT)]
 
     def kill(self) -> None:
         """End it and its group at once."""

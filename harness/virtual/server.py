@@ -151,7 +151,8 @@ class VirtualServer:
         if number in (signal.SIGSTOP, signal.SIGCONT):
             guest.is_paused = number == signal.SIGSTOP
         elif number == signal.SIGKILL:
-            guest.process.kill()
+            for message in guest.process.end(self.now_us):
+                guest.on_message(message)
         else:
             self.tell(guest, (channel.SIGNAL, int(number)))
 

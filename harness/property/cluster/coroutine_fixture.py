@@ -18,8 +18,9 @@ from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Plan, Run, Time
 from fencepost.harness.application.topic_access import Record
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.verdict import ApplicationResult, without_checker
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
+from fencepost.harness.property.cluster.unread_topics import unread_topics
 from fencepost.harness.property.context import context
 from fencepost.harness.property.examples import defer, note_tested, warn_of
 from fencepost.harness.property.strategies.applications import application_faults
@@ -32,7 +33,7 @@ from fencepost.harness.virtual.supervisor import Launcher
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
 
-_FAULTS = "the faults of virtual_cluster"
+_RUNS = "the runs of virtual_cluster"
 _NONE_INJECTED = "the application reached no step at which a generated fault begins"
 _HASHING = (
     "PYTHONHASHSEED is not 0, so another pytest process may order sets differently and get other runs; "
@@ -43,7 +44,9 @@ _NOT_FAILURES = ("UnsatisfiedAssumption", "Skipped", "XFailed")
 
 
 class _TestCluster(VirtualCluster):
-    """The coroutine's assertions count like `--verify`."""
+    """The coroutine's assertions count like `--verify`. unread: the gaps about consumers that got no record."""
+
+    unread: Sequence[str] = ()
 
     @property
     def endings(self) -> dict[int, Ending]:
@@ -66,6 +69,10 @@ class _TestCluster(VirtualCluster):
             elif ending.unreached is not None:
                 words = f"the coroutine was stopped before its assertion at {ending.unreached}; assert after `run`"
                 self.course.gaps.append(Gap(GapKind.NOT_CHECKED, words))
+        if not self.course.failures:
+            self.unread, notes = unread_topics(self.server.execution.recorder.events)
+            self.course.gaps += [Gap(GapKind.NOT_CHECKED, words) for words in self.unread]
+            self.course.notes += notes
 
 
 @dataclass
@@ -155,7 +162,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     for ending in endings.values():
         if ending.value is not None and not set(ending.error).isdisjoint(_NOT_FAILURES):
             raise ending.value
-    if any(ending.error for ending in endings.values()) or not _passes(run, result):
+    if any(ending.error for ending in endings.values()) or not _passes(run, result, cluster.unread):
         errors = [ending.text for ending in endings.values() if ending.error]
         raise AssertionError(
             "\n".join(
@@ -166,14 +173,18 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 
 
-def _passes(run: Run, result: ApplicationResult) -> bool:
-    """An example none of whose generated faults has begun is set aside. The test fails if all are."""
+def _passes(run: Run, result: ApplicationResult, unread: Sequence[str]) -> bool:
+    """An example is set aside if no generated fault has begun, or a consumer got nothing. The test fails if all are."""
     is_generated = bool(run.faults) and all(isinstance(one, dict) and "draws" in one for one in run.faults)
-    if is_generated and not injected_faults(result.events):
-        is_clean = result.verdict != "invalid" and all(gap.kind == GapKind.FAULT_MISSED for gap in result.run.gaps)
-        return is_clean and defer(_FAULTS, _NONE_INJECTED)
-    note_tested(_FAULTS)
-    return result.verdict == "valid"
+    has_no_fault = is_generated and not injected_faults(result.events)
+    if not (has_no_fault or unread):
+        note_tested(_RUNS)
+        return result.verdict == "valid"
+    is_clean = result.verdict != "invalid" and all(
+        (has_no_fault and gap.kind == GapKind.FAULT_MISSED) or without_checker(gap.message) in unread
+        for gap in result.run.gaps
+    )
+    return is_clean and defer(_RUNS, unread[0] if unread else _NONE_INJECTED)
 
 
 def _words(plan: Plan, run: Run, time: _TestTime, result: ApplicationResult, notes: Sequence[str]) -> str:

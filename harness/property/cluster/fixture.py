@@ -23,6 +23,7 @@ from fencepost.harness.property.strategies.faults import GeneratedFaults
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runs.run import RunResult, report, run
+from fencepost.harness.runs.verdict_word import VerdictWord
 from fencepost.harness.simulation.operations.reading import read_written
 from fencepost.harness.simulation.spec import TRANSACTIONS, RunSpec, uses_transactions, with_required_quorum
 from fencepost.harness.terminal.notes import checker_notes, expected_losses
@@ -69,13 +70,13 @@ class ClusterRun:
     @property
     def result(self) -> RunResult:
         """The full result."""
-        context.unread.pop(id(self), None)
+        context.unread.discard(self)
         return self._result
 
     @property
     def verdict(self) -> str:
-        """`valid`, `invalid` or `unknown`."""
-        return self.result.verdict
+        """`valid`, `invalid` or `unknown`. Only `valid` is true."""
+        return VerdictWord(self.result.verdict)
 
     @property
     def events(self) -> tuple[Event, ...]:
@@ -97,7 +98,7 @@ class ClusterRun:
     def _look_at_part(self, shows_verdict: bool) -> None:
         """Count the run as looked at if the part shows why it is not valid, or if an example is UNKNOWN by chance."""
         if shows_verdict or (currently_in_test_context() and not self._rules):
-            context.unread.pop(id(self), None)
+            context.unread.discard(self)
 
     def assert_valid(self) -> "ClusterRun":
         """Raise ClusterFailure unless the verdict is `valid`. The verdict `unknown` also fails.
@@ -253,8 +254,8 @@ class ClusterUnderTest:
         test = context.test if seed is None else f"{context.test} seed{seed}"
         done = run_for_test(spec, test, isinstance(faults, GeneratedFaults))
         warn_of(done.notes)
-        if done.verdict != VALID and context.examples is not None:
-            context.unread[id(done)] = done._words
+        if done.verdict != VALID:
+            context.unread.add(done, done._words)
         return done
 
 

@@ -39,6 +39,8 @@ QUIT = "quit"
 CONNECTED = "connected"
 #: (number)
 SIGNAL = "signal"
+#: (): report the exceptions that nobody has got, and die without running the user's code.
+KILL = "kill"
 #: (a line to print): stop in the debugger at the next line of the user's code.
 DEBUG = "debug"
 

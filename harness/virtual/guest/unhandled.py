@@ -1,6 +1,6 @@
 """Notices an exception of the user's code that ends a task, a callback or a thread, and that nobody gets.
 
-Python only logs it, and for a task not before that is collected, which a signal prevents.
+Python only logs it, and for a task not before that is collected, which a signal or a kill prevents.
 """
 
 import asyncio
@@ -16,7 +16,10 @@ from .loop import VirtualLoop
 from .patching import set_attribute
 from .scheduler import scheduler
 
-#: Each gets every such exception.
+#: The packages of the clients. A fault causes their errors, and an application may read them late on purpose.
+_CLIENTS = ("aiokafka", "kafka")
+
+#: Each gets every such exception, except for those of faults that a killed process might still have read.
 on_error: list[Callable[[BaseException], None]] = []
 #: Each is called before a signal asks the process to end. If it does not, a kill follows without warning.
 on_termination: list[Callable[[], None]] = []
@@ -46,24 +49,33 @@ def install() -> None:
             listener()
         deliver(number)
 
+    def look_and_die() -> None:
+        _look_at_futures(is_killed=True)
+        signal.raise_signal(signal.SIGKILL)
+
+    scheduler.handlers[channel.KILL] = look_and_die
     set_attribute(VirtualLoop, "default_exception_handler", note_and_log)
     set_attribute(VirtualLoop, "close", look_and_close)
     threading.excepthook, scheduler.handlers[channel.SIGNAL] = note_and_log_thread, look_and_deliver
 
 
-def _look_at_futures() -> None:
+def _look_at_futures(is_killed: bool = False) -> None:
     """Only the objects of this run are listed, because the older ones are frozen."""
     for one in gc.get_objects():
         if issubclass(type(one), asyncio.Future) and one._log_traceback:
-            _note(one._exception)  # `exception()` would keep asyncio from logging it
+            _note(one._exception, is_killed)  # `exception()` would keep asyncio from logging it
 
 
-def _note(error: BaseException | None) -> None:
+def _note(error: BaseException | None, is_killed: bool = False) -> None:
     """Clients leave the errors of their own futures unread, and those have not passed through the user's code."""
     if error is None or isinstance(error, SystemExit | KeyboardInterrupt | asyncio.CancelledError):
         return
     stack = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
     if where := frames.place(stack[::-1]):
         scheduler.tell(channel.UNHANDLED, type(error).__name__ + where)
-        for listener in on_error:
+        for listener in () if is_killed and _is_of_a_fault(error) else on_error:
             listener(error)
+
+
+def _is_of_a_fault(error: BaseException) -> bool:
+    return isinstance(error, TimeoutError | ConnectionError) or type(error).__module__.partition(".")[0] in _CLIENTS

@@ -202,11 +202,34 @@ def test_reads_all_but_the_verdict(cluster):
 
 def test_reads(cluster):
     assert cluster.run([], [TXN]).result.verdict == "unknown"
+
+def test_takes_the_verdict_for_true(cluster):
+    assert cluster.run([], [TXN]).verdict
+
+@pytest.fixture(scope="class")
+def shared(cluster):
+    return cluster.run([], [TXN])
+
+class TestNobodyReads:
+    def test_first(self, shared): pass
+    def test_last(self, shared): pass
+
+class TestTheLastReads:
+    def test_first(self, shared): pass
+    def test_last(self, shared): assert not shared
+
+@pytest.fixture
+def own(cluster):
+    return cluster.run([], [TXN])
+
+def test_ignores_its_fixture(own): pass
 """
 
 
 def test_a_run_that_is_not_valid_fails_the_test_that_discards_it(tmp_path: Path):
     output = run_pytest(tmp_path, f"WRITE = {WRITE}\nTXN = {WORKER}\n{UNREAD}").stdout
     failed = ["test_discards[seed0-0]", "test_reads_all_but_the_verdict[seed0]"]
+    failed += ["test_takes_the_verdict_for_true[seed0]", "test_ignores_its_fixture[seed0]"]
     assert re.findall(r"FAILED \S+::(\S+)", output) == failed, output
+    assert re.findall(r"ERROR \S+.py::(\S+)", output) == ["TestNobodyReads::test_last[seed0]"]
     assert "did not look at this run" in output

@@ -155,6 +155,76 @@ def test_a_service_must_not_be_stopped_before_an_assertion(virtual_cluster, tmp_
         virtual_cluster.run(checked_too_late, inputs={"orders": ["first"]}, until_caught_up=True)
 
 
+@pytest.mark.soak
+@pytest.mark.parametrize("error", [KeyError, aiokafka.errors.KafkaTimeoutError])
+def test_a_kill_hides_only_an_error_of_a_fault(virtual_cluster, tmp_path: Path, error: type[Exception]) -> None:
+    async def fail() -> None:
+        raise error
+
+    async def application(servers: str) -> None:
+        if not (started := tmp_path / "started").exists():
+            started.touch()
+            KEPT.append(asyncio.create_task(fail()))
+        await send(servers)
+
+    fails = pytest.raises(AssertionError, match="nothing handled the KeyError")
+    with fails if error is KeyError else pytest.warns(FencepostWarning, match="KafkaTimeoutError at"):
+        virtual_cluster.run(application, [{"kind": "kill", "at": "1s", "duration": "1s", "target": "client"}])
+
+
+def consuming(*topics: str, reset: str = "earliest"):
+    async def application(servers: str) -> None:
+        await send(servers)
+        options = {"bootstrap_servers": servers, "group_id": "shipping", "auto_offset_reset": reset}
+        async with aiokafka.AIOKafkaConsumer(*topics, **options) as consumer:
+            for records in (await consumer.getmany(timeout_ms=2000)).values():
+                assert records[0].offset == 0
+
+    return application
+
+
+@pytest.mark.parametrize(
+    ("application", "words"),
+    [
+        (consuming("orders", reset="latest"), "received none of its records"),
+        pytest.param(consuming("order"), "subscribed to order but received nothing", marks=pytest.mark.soak),
+    ],
+)
+def test_a_consumer_that_gets_no_record_fails_the_test(virtual_cluster, application, words: str) -> None:
+    with pytest.raises(AssertionError, match=f"(?s)UNKNOWN.*{words}"):
+        virtual_cluster.run(application)
+
+
+@pytest.mark.soak
+def test_a_further_topic_that_stays_empty_is_a_warning(virtual_cluster) -> None:
+    with pytest.warns(FencepostWarning, match="subscribed to refunds but received nothing"):
+        virtual_cluster.run(consuming("orders", "refunds"))
+
+
+@pytest.mark.soak
+def test_one_example_must_get_a_record(tmp_path: Path) -> None:
+    source = """
+import aiokafka, pytest
+from hypothesis import given, settings, strategies as st
+
+@pytest.mark.parametrize("resets", [["latest"], ["latest", "earliest"]], ids=["none", "one"])
+@settings(deadline=None)
+@given(data=st.data())
+def test_orders(virtual_cluster, resets, data):
+    reset = data.draw(st.sampled_from(resets))
+    async def application(servers):
+        options = {"bootstrap_servers": servers, "group_id": "g", "auto_offset_reset": reset}
+        async with aiokafka.AIOKafkaProducer(bootstrap_servers=servers) as producer:
+            await producer.send_and_wait("orders", b"first")
+        async with aiokafka.AIOKafkaConsumer("orders", **options) as consumer:
+            await consumer.getmany(timeout_ms=2000)
+    virtual_cluster.run(application)
+"""
+    output = run_pytest(tmp_path, source, "-W", "ignore:PYTHONHASHSEED").stdout
+    assert re.findall(r"FAILED \S+::(\S+)", output) == ["test_orders[none]"], output
+    assert "no example of this test" in output
+
+
 def test_a_connection_that_the_test_has_opened_is_another_service(virtual_cluster) -> None:
     with socket.create_server(("127.0.0.1", 0)) as service, socket.create_connection(service.getsockname()) as client:
 
@@ -165,6 +235,7 @@ def test_a_connection_that_the_test_has_opened_is_another_service(virtual_cluste
             virtual_cluster.run(application)
 
 
+@pytest.mark.soak
 @pytest.mark.skipif(os.environ.get("PYTHONHASHSEED") == "0", reason="the hashes are fixed")
 def test_it_says_that_hashes_differ_between_processes(virtual_cluster) -> None:
     with pytest.warns(FencepostWarning, match="run pytest with PYTHONHASHSEED=0"):

@@ -149,6 +149,7 @@ def test_exit_codes(tmp_path: Path, source: str, failures: list[str]) -> None:
     assert cluster.course.failures == [f"the command failed: instance 0 {how}" for how in failures]
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("end", ["os._exit(0)", "os.kill(os.getpid(), signal.SIGKILL)"])
 def test_a_write_arrives_although_the_process_ends_at_once(tmp_path: Path, end: str) -> None:
     source = f"""
@@ -185,7 +186,8 @@ if os.environ.pop("FIRST", None):
     assert printed(tmp_path, source, words=words) == ["192.0.2.1 1", "192.0.2.1 2", "done"]
 
 
-def test_an_exception_that_nothing_handles_gets_a_note(tmp_path: Path) -> None:
+@pytest.mark.parametrize("faults", [[], [of_instance("kill", "0.5s", "1m")]], ids=["stopped", "killed"])
+def test_an_exception_that_nothing_handles_gets_a_note(tmp_path: Path, faults: list[dict[str, str]]) -> None:
     source = """
 async def divide(): 1 / 0
 async def main():
@@ -193,7 +195,7 @@ async def main():
     await asyncio.sleep(100)
 asyncio.run(main())
 """
-    with started(tmp_path, source) as (cluster, supervisor):
+    with started(tmp_path, source, *faults) as (cluster, supervisor):
         supervisor.wait(1)
     (note,) = cluster.result().data["application"]["notes"]
     assert note.startswith("ZeroDivisionError at app.py:2 ended a task")

@@ -1,0 +1,55 @@
+"""Finds the topics from which a test's consumer got nothing. An `assert` about their records cannot have run."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import (
+    OWN_CLIENT_ID,
+    AppAssignment,
+    AppFetch,
+    AppJoin,
+    AppProduce,
+    AppRequest,
+    AppWait,
+)
+
+_SO = "so no assertion about a record was run"
+
+
+class Unread(NamedTuple):
+    """gaps: why the test has no evidence about its consumer. notes: the other topics without a received record."""
+
+    gaps: list[str]
+    notes: list[str]
+
+
+def unread_topics(events: Sequence[Event]) -> Unread:
+    """An empty topic is only noted, if the application has got records from another."""
+    requests = [one for one in events if isinstance(one, AppRequest) and one.client_id != OWN_CLIENT_ID]
+    read = {_topic(one.key) for one in requests if isinstance(one, AppFetch)}
+    written = {_topic(one.key) for one in events if isinstance(one, AppProduce) and one.type == OK}
+    unread = Unread([], [])
+    for topic in sorted({topic for one in requests for topic in _wanted(one)} - read):
+        what = f"the application subscribed to {topic} but received"
+        if topic in written:
+            unread.gaps.append(f"{what} none of its records, {_SO}; check auto_offset_reset, and wait for them")
+        elif read:
+            unread.notes.append(f"{what} nothing, because it stayed empty")
+        else:
+            unread.gaps.append(
+                f"{what} nothing, because it stayed empty, {_SO}; if it must stay empty, check .records() after `run`"
+            )
+    return unread
+
+
+def _wanted(request: AppRequest) -> Sequence[str]:
+    if isinstance(request, AppJoin):
+        return request.topics
+    if isinstance(request, AppAssignment):
+        return list(map(_topic, request.partitions))
+    return [_topic(request.key)] if isinstance(request, AppWait) else []
+
+
+def _topic(partition: str) -> str:
+    return partition.rpartition("-")[0]
