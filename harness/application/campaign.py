@@ -54,9 +54,10 @@ class ApplicationSubject:
     def identity(self) -> str:
         """Return a hash, because commands may hold passwords."""
         plan = self.plan
-        commands = [getattr(one.words, "text", one.words) for one in (plan.command, plan.setup) if one is not None]
         rest = {name: value for name, value in vars(plan).items() if name not in ("command", "setup", "perform")}
-        text = json.dumps([commands, plan.command.restarts, rest, self.schedules], default=str, sort_keys=True)
+        text = json.dumps(
+            [plan.command_lines(), plan.command.restarts, rest, self.schedules], default=str, sort_keys=True
+        )
         return hashlib.sha256(text.encode()).hexdigest()[:16]
 
     def untested(self, runs: int) -> str | None:
@@ -132,7 +133,7 @@ def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
     extra = {name: about[name] for name in ("checked", "not_checked", "faults", "refusals", *TOTALS)}
     return SeedOutcome(
         run.seed,
-        result.verdict,
+        result.run.verdict,
         data["digest"],
         result.shown_violations(),
         data["excused"],

@@ -1,42 +1,26 @@
-"""Runs the instances of an application as processes, and passes the faults of their simulated hosts on to them.
-
-Each instance is a process group. It is killed, stopped and continued as a whole. On Linux, processes that have left
-their group are found by a variable in their environment.
-"""
+"""Runs the instances of an application as processes, and passes the faults of their simulated hosts on to them."""
 
 import contextlib
 import os
 import re
-import secrets
 import shutil
 import signal
 import subprocess
-import sys
-import threading
-import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
-from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.harness.application.cluster_server import ClusterServer
-from fencepost.harness.application.output_tail import STDOUT, Guard, LinePipe, OutputTail, last_lines
-from fencepost.harness.real.system.signals import deferred
+from fencepost.harness.application.output_tail import STDOUT, Guard, last_lines
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
-#: The end of a process is noticed within this time. Each look costs CPU, which many runs at once lack.
-_POLL_S = 0.1
 #: After SIGTERM, a process has this long to end.
 _STOP_S = 10
 RUN_DIR = "FENCEPOST_RUN_DIR"
-_MARK = "FENCEPOST_EXEC"
 _HOST_EVENTS = ("node-started", "node-stopped", "node-paused", "node-resumed")
-#: Kills the groups whose ids it has read once its input ends, as it does even if Fencepost is killed.
-_WATCHDOG = 'groups=; while read -r line; do groups=$line; done; [ -z "$groups" ] || kill -KILL $groups'
 #: With this trap, a shell that gets SIGTERM waits for its program, which can then end cleanly.
 _PATIENT_SHELL = "trap exit TERM; "
 _SHELL_OPERATOR = re.compile(r"[;&|\n]")
@@ -247,103 +231,6 @@ class Supervisor(ABC):
             self._read_last_lines(instance)
 
 
-class RealSupervisor(Supervisor):
-    """Looks after the processes in a thread of its own."""
-
-    def __init__(self, server: ClusterServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
-        super().__init__(server, command, number, variables)
-        self._mark = secrets.token_hex(8)
-        self._tail = OutputTail(command.output, command.guard)
-        self._lines: dict[int, LinePipe] = {}
-        self._is_due, self._is_over = threading.Event(), threading.Event()
-        self._thread = threading.Thread(target=self._run, name="fencepost supervisor", daemon=True)
-        self._watchdog = subprocess.Popen(
-            ["/bin/sh", "-c", _WATCHDOG],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            start_new_session=True,
-            bufsize=0,
-        )
-
-    @property
-    def output(self) -> list[str]:
-        return list(self._tail.lines)
-
-    @property
-    def starved_share(self) -> float:
-        now_s, running = time.monotonic(), [(one.process, one.started_s) for one in self._instances.values()]
-        return max((_cpu_wait_s(one.pid) / (now_s - since_s) for one, since_s in running if one is not None), default=0)
-
-    def start(self) -> None:
-        with _uninterrupted() as interrupted:
-            for instance in self._instances.values():
-                self._look_after(instance)
-            self._thread.start()
-        if interrupted.is_set():
-            raise KeyboardInterrupt
-
-    def wait(self, limit_s: float) -> bool:
-        return self._is_over.wait(min(limit_s, threading.TIMEOUT_MAX))
-
-    def close(self) -> None:
-        with _uninterrupted():
-            with self._server.locked():
-                self._is_closing = True
-            self._is_due.set()
-            if self._thread.is_alive():
-                self._thread.join()
-            self._end_processes()
-            _kill_marked(f"{_MARK}={self._mark}".encode())
-            self._on_processes_changed()
-            self._watchdog.communicate()
-            self._tail.close()
-
-    def _run(self) -> None:
-        while not (self._is_closing or self.has_ended):
-            self._is_due.wait(_POLL_S)
-            self._is_due.clear()
-            self._look()
-        if self.has_ended:
-            self._is_over.set()
-
-    def _on_event(self, event: Event) -> None:
-        super()._on_event(event)
-        if event.f == "node-started":
-            self._is_due.set()
-
-    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
-        is_alone = len(self._instances) == 1 and self._command.output is not None
-        has_input = is_alone and not instance.starts and not os.isatty(0)
-        stdout = self._tail.stdout
-        if self._command.listener is not None:
-            self._lines[instance.number] = LinePipe(partial(self._command.listener, instance.number))
-            stdout = self._lines[instance.number].inlet
-        return start_program(
-            words,
-            {**variables, _MARK: self._mark},
-            stdin=None if has_input else subprocess.DEVNULL,
-            stdout=stdout,
-            stderr=self._tail.stderr,
-            start_new_session=True,
-        )
-
-    def _signal(self, instance: Instance, *numbers: int) -> None:
-        for number in numbers if instance.process is not None else ():
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(instance.process.pid, number)  # type: ignore[union-attr]
-
-    def _read_last_lines(self, instance: Instance) -> None:
-        if instance.number in self._lines:
-            self._lines.pop(instance.number).close()
-
-    def _on_processes_changed(self) -> None:
-        assert self._watchdog.stdin is not None
-        groups = [f"-{instance.process.pid}" for instance in self._instances.values() if instance.process is not None]
-        with contextlib.suppress(OSError):
-            self._watchdog.stdin.write(f"{' '.join(groups)}\n".encode())
-
-
 def start_program(words: Sequence[str], variables: Mapping[str, str], **options: Any) -> "subprocess.Popen[bytes]":
     """Start a program with further environment variables, and these options of `Popen`. Raises InputError."""
     try:
@@ -351,12 +238,6 @@ def start_program(words: Sequence[str], variables: Mapping[str, str], **options:
     except (OSError, ValueError) as error:
         name, why = " ".join(last_lines(words[0])), getattr(error, "strerror", None) or error
         raise InputError(f"{name}: the command cannot be started: {why}") from None
-
-
-def _uninterrupted() -> contextlib.AbstractContextManager[threading.Event]:
-    """Only the main thread gets signals, and may defer them."""
-    is_main = threading.current_thread() is threading.main_thread()
-    return deferred() if is_main else contextlib.nullcontext(threading.Event())
 
 
 def _words(command: Command, values: Mapping[str, str]) -> list[str]:
@@ -370,22 +251,3 @@ def _words(command: Command, values: Mapping[str, str]) -> list[str]:
 def _failure(instance: Instance, code: int) -> str:
     how = f"exited with code {code}" if code > 0 else f"was ended by signal {-code}"
     return f"the command failed: instance {instance.number} {how}"
-
-
-def _cpu_wait_s(pid: int) -> float:
-    """Return how long the most delayed thread of a process or of its descendants was ready to run. Only Linux knows."""
-    longest_s = 0.0
-    with contextlib.suppress(OSError, ValueError, IndexError):
-        for task in Path(f"/proc/{pid}/task").iterdir():
-            longest_s = max(longest_s, int((task / "schedstat").read_text().split()[1]) / 1e9)
-            with contextlib.suppress(FileNotFoundError):
-                longest_s = max([longest_s, *map(_cpu_wait_s, map(int, (task / "children").read_text().split()))])
-    return longest_s
-
-
-def _kill_marked(mark: bytes) -> None:
-    """Kill the processes that have inherited this variable from an instance."""
-    for path in Path("/proc").glob("[0-9]*/environ") if sys.platform == "linux" else ():
-        with contextlib.suppress(OSError):
-            if mark in path.read_bytes().split(b"\0"):
-                os.kill(int(path.parent.name), signal.SIGKILL)

@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -13,9 +14,10 @@ from fencepost.harness.application.cluster_server import ClusterServer
 from fencepost.harness.application.control import routes_of
 from fencepost.harness.application.control_port import ControlPort
 from fencepost.harness.application.course import Course, Outputs
-from fencepost.harness.application.instances import RUN_DIR, Command, RealSupervisor, Supervisor
+from fencepost.harness.application.instances import RUN_DIR, Command, Supervisor
 from fencepost.harness.application.missed_faults import missed_connections, missed_kills
 from fencepost.harness.application.output_tail import LINES
+from fencepost.harness.application.real_supervisor import RealSupervisor
 from fencepost.harness.application.scenarios import SCENARIOS, Occurrence
 from fencepost.harness.application.security import GivenUsers, Security, Users, read_users
 from fencepost.harness.application.topic_access import Data, Headers, Record, Writer, new_record, read_topic
@@ -377,8 +379,8 @@ class LiveCluster:
         __tracebackhide__ = True
         result = self.result()
         if result.verdict != "valid":
-            result.store(self.store, "live", self.keeps_records)
-            raise AssertionError(result.words())
+            result.store(self.store, "live", self.keeps_records, os.environ.get("PYTEST_CURRENT_TEST", ""))
+            raise AssertionError(result.python_words())
 
     def _stop_application(self) -> None:
         course, supervisors = self.course, self._supervisors

@@ -1,10 +1,12 @@
 """What the runs of an application share, and what one of them gets. It is plain data, for other processes."""
 
 import contextlib
+import json
 import math
+import os
 import re
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -12,6 +14,7 @@ from typing import Any, NamedTuple
 from fencepost.harness.application.course import Outputs
 from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import LiveCluster
+from fencepost.harness.application.output_tail import without_secrets
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -48,6 +51,7 @@ class Run(NamedTuple):
 
     directory: a new one for the application's files. is_quiet: it is one of many, so its output is not shown, and
     Ctrl-C drops it instead of checking it. committing: the groups that commit offsets in a run without faults.
+    only: the indexes of the instances that run, if the plan's `parts` allow fewer than all.
     """
 
     name: str
@@ -58,6 +62,7 @@ class Run(NamedTuple):
     directory: Path = Path()
     is_quiet: bool = False
     committing: Sequence[str] = ()
+    only: Sequence[int] = ()
 
 
 #: Performs one run and checks it. It does not store it. It must be a module-level function.
@@ -128,7 +133,25 @@ class Plan:
             with infrequent_gc() if self.is_exact else contextlib.nullcontext():
                 return self.perform(self, run._replace(directory=Path(directory), instances=instances), watch)
 
+    def symptom(self, violation: Mapping[str, Any]) -> str:
+        """Return what a smaller exact run must keep of a violation, to be the same failure."""
+        return str(violation["rule"])
+
+    def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
+        """Return the sets of instances that may break a rule without the others, by their names, the smallest first."""
+        return {}
+
+    def errors_in(self, result: ApplicationResult) -> list[dict[str, Any]]:
+        """Return the errors that brokers sent in a run and that a fault `fail` can send too, as its fields."""
+        return []
+
     def store(self, result: ApplicationResult, name: str) -> None:
         """Store a run under the name of its schedule."""
         store = Path(self.cluster.get("store", "store"))
-        result.store(store, f"{self.name}-{name}", self.cluster.get("records", True))
+        checks = {key: value for key, value in self.cluster.items() if key not in ("store", "records", "users")}
+        subject = json.dumps([os.getcwd(), self.command_lines(), checks], default=str, sort_keys=True)
+        result.store(store, f"{self.name}-{name}", self.cluster.get("records", True), without_secrets(subject))
+
+    def command_lines(self) -> list[object]:
+        """Return the command and the setup, if there is one. They may hold passwords."""
+        return [getattr(one.words, "text", one.words) for one in (self.command, self.setup) if one is not None]

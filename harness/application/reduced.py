@@ -11,6 +11,7 @@ class Reduced:
     faults, run_directory: of the smallest run that broke the rule. runs: all that were needed.
     finished: no single fault can be removed, as far as the tries show.
     is_exact: a repetition should be the same run. difference: where it first differs, or None.
+    part: the name of the instances that the smallest run has, or None if it has all.
     """
 
     rule: str
@@ -27,3 +28,4 @@ class Reduced:
     digests: list[str] = field(default_factory=list)
     is_exact: bool = False
     difference: str | None = None
+    part: str | None = None

@@ -7,15 +7,23 @@ often enough that a failure which returns at the measured rate would probably sh
 import math
 import shutil
 import time
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
 
 from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.application.campaign import ApplicationSubject
+from fencepost.harness.application.exact_shrinking import (
+    Faults,
+    as_errors,
+    moved_to_front,
+    near_violation,
+    with_fewer_instances,
+)
 from fencepost.harness.application.generated_faults import without
 from fencepost.harness.application.plan import Plan, Run
 from fencepost.harness.application.reduced import Reduced
+from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.report.writing import SHRUNK
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -36,7 +44,7 @@ _RISK, _MOST_TRIES = 0.25, 4
 class Attempt:
     """A run in search of a violation of `rule`. If it has one, it is stored under `name`, unless that is None.
 
-    repeats: the directory of the run that it repeats, if it does.
+    repeats: the directory of the run that it repeats, if it does. symptom: what the violation must have, if anything.
     """
 
     plan: Plan
@@ -44,6 +52,15 @@ class Attempt:
     rule: str
     name: str | None = None
     repeats: str | None = None
+    symptom: str | None = None
+
+
+class Smaller(NamedTuple):
+    """A smaller run. only: as in `Run`. part: the name of those instances, if they are fewer than before."""
+
+    faults: Faults
+    only: Sequence[int]
+    part: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +68,7 @@ class Tried:
     """violation: of the rule, or None. injected: the indexes of the faults that happened.
 
     difference: where an exact run first differs from the one that it repeats, or None.
+    guesses: the smaller runs to try first, if it is exact. errors: as `Plan.errors_in` returns them.
     """
 
     violation: dict[str, Any] | None
@@ -58,6 +76,8 @@ class Tried:
     digest: str
     run_directory: str | None
     difference: str | None = None
+    guesses: Sequence[Smaller] = ()
+    errors: Sequence[dict[str, Any]] = ()
 
 
 def attempt(one: Attempt) -> Tried | None:
@@ -67,11 +87,34 @@ def attempt(one: Attempt) -> Tried | None:
             result, difference = one.plan.time.repeat(one.plan, one.run, one.repeats)
         except InputError:
             return None
-        violation = next((each for each in result.shown_violations() if each["rule"] == one.rule), None)
+        of_rule = (each for each in result.shown_violations() if each["rule"] == one.rule)
+        violation = next((each for each in of_rule if one.symptom in (None, one.plan.symptom(each))), None)
         if violation is not None and one.name is not None:
             one.plan.store(result, one.name)
     injected = sorted(injected_faults(result.events))
-    return Tried(violation, injected, result.data["digest"], result.data["run_directory"], difference)
+    tried = Tried(violation, injected, result.data["digest"], result.data["run_directory"], difference)
+    if violation is None or not (one.plan.is_exact and _is_schedule(one.run.faults)):
+        return tried
+    guesses = list(_guesses(one, result, violation)) if one.symptom is None else []
+    return replace(tried, guesses=guesses, errors=one.plan.errors_in(result))
+
+
+def _guesses(one: Attempt, result: ApplicationResult, violation: dict[str, Any]) -> Iterator[Smaller]:
+    """A run with only the instances and the faults that the violation is about is much cheaper."""
+    near = near_violation(violation, result.events)
+    for name, instances in one.plan.parts(one.run, one.rule).items():
+        fixed = with_fewer_instances(one.run.faults, result, instances)
+        for kept in (near, fixed):
+            places = [place for place, index in enumerate(fixed) if index in kept]
+            yield Smaller(_written(without(_read(fixed.values()), places)), instances, name)
+    if len(near) < len(injected_faults(result.events)):
+        own = [index for index in near if index < len(one.run.faults)]
+        yield Smaller(_written(without(_read(one.run.faults), own)), one.run.only)
+
+
+def _is_schedule(faults: Sequence[Any]) -> bool:
+    """A scenario is not: it has only the faults that it needs."""
+    return bool(faults) and all(isinstance(one, dict) for one in faults)
 
 
 def reduce_failures(campaign: Campaign, budget_s: float, shrinks: bool, watch: ProgressListener) -> dict[str, Reduced]:
@@ -116,29 +159,28 @@ class _Search:
         self._failure = failure
         self._began_s, self._budget_s = time.monotonic(), budget_s
         self._is_cut_short = False
-        self._faults: list[Fault] = []
+        self._best = Tried(None, [], "", None)
+        self._symptom: str | None = None
         self._original = failure.repeats
-        self._failed_to_fail: set[tuple[int, ...]] = set()
+        self._failed_to_fail: list[Smaller] = []
         faults = list(self._run.faults)
         self.result = Reduced(failure.rule, self._run.seed, len(faults), faults, failure.repeats)
         self.result.is_exact = self._plan.is_exact
 
     def run(self, shrinks: bool) -> None:
-        result, injected = self.result, set[int]()
+        result, injected, found = self.result, set[int](), None
         repetitions = [self._failure] * (1 if self._plan.is_exact else REPEATS)
         for tried in self._tried(repetitions):
             result.repeats += 1
             result.difference = None if tried is None else tried.difference
             result.digests += [tried.digest] if tried is not None else []
             if tried is not None and tried.violation is not None:
-                result.returned += 1
+                result.returned, found = result.returned + 1, tried
                 injected.update(tried.injected)
-        # A scenario has only the faults that it needs.
-        if shrinks and result.returned and result.faults and all(isinstance(one, dict) for one in result.faults):
+        if shrinks and found is not None and _is_schedule(result.faults):
             self._watch.begin(f"shrinking {result.rule}", "runs", limit_s=self._budget_s - result.elapsed_s)
-            self._faults = [fault_from_data(fault, "shrinking") for fault in self._run.faults]
-            result.faults = [fault.to_data() for fault in without(self._faults, sorted(injected))]
-            minimise(sorted(injected), self._first_failing)
+            # A run of a driver adds a fault of its own to the schedule.
+            self._shrink(found, sorted(injected.intersection(range(len(result.faults)))))
             result.finished = not self._is_cut_short
 
     @property
@@ -149,35 +191,65 @@ class _Search:
         rate = (self.result.returned + 1) / (self.result.repeats + 2)
         return min(_MOST_TRIES, math.ceil(math.log(_RISK) / math.log(1 - rate)))
 
-    def _first_failing(self, candidates: Iterable[list[int]]) -> int | None:
-        """Return the position of the first list of faults with which the rule is broken, and make it the result."""
-        begun: list[tuple[int, list[int], list[Fault]]] = []
+    def _shrink(self, found: Tried, injected: list[int]) -> None:
+        """found: a repetition that has failed."""
+        self._best, self.result.faults = found, _written(without(_read(self._run.faults), injected))
+        if self._plan.is_exact and found.violation is not None:
+            self._symptom = self._plan.symptom(found.violation)
+            if (place := self._first_failing(found.guesses)) is not None:
+                self.result.part = found.guesses[place].part
+        self._remove_faults(self.result.faults)
+        if self.result.part is not None:
+            self._replace_by_errors()
+            self._first_failing([Smaller(moved_to_front(self.result.faults), self._run.only)])
+
+    def _remove_faults(self, schedule: Faults, most: float = math.inf) -> None:
+        faults, only = _read(schedule), self._run.only
+
+        def first_failing(lists: Iterable[list[int]]) -> int | None:
+            return self._first_failing((Smaller(_written(without(faults, kept)), only) for kept in lists), most)
+
+        minimise(range(len(faults)), first_failing)
+
+    def _replace_by_errors(self) -> None:
+        """It may take several faults to make the brokers send an error. A fault `fail` does it alone."""
+        faults, errors = _read(self.result.faults), as_errors(self.result.faults, self._best.errors)
+        fewer = len(faults) - 1
+        beside = [[], *(_written(without(faults, [place])) for place in range(len(faults)) if fewer > 1)]
+        candidates = [Smaller([*one, *errors], self._run.only) for one in beside if fewer and errors]
+        if (place := self._first_failing(candidates, fewer)) is not None:
+            self._remove_faults(candidates[place].faults, fewer)
+
+    def _first_failing(self, candidates: Iterable[Smaller], most: float = math.inf) -> int | None:
+        """Return the position of the first with the same failure. With up to `most` faults, it becomes the result."""
+        begun: list[tuple[int, Smaller]] = []
         found: int | None = None
 
         def attempts() -> Iterator[Attempt]:
-            for position, kept in enumerate(candidates):
+            for position, one in enumerate(candidates):
                 # The run without faults has passed, and another has not become more likely to fail.
-                if kept and tuple(kept) not in self._failed_to_fail:
-                    faults = without(self._faults, kept)
-                    run = self._run._replace(faults=[fault.to_data() for fault in faults])
+                if one.faults and one not in self._failed_to_fail:
+                    run = self._run._replace(faults=one.faults, only=one.only)
+                    name = run.name.removesuffix(SHRUNK) + SHRUNK if len(one.faults) <= most else None
                     for _ in range(self._tries):
                         if found is not None:
                             return
-                        begun.append((position, kept, faults))
-                        yield Attempt(self._plan, run, self.result.rule, self._run.name.removesuffix(SHRUNK) + SHRUNK)
+                        begun.append((position, one))
+                        yield Attempt(self._plan, run, self.result.rule, name, symptom=self._symptom)
 
         # The runs that have begun are completed, so that only the smallest failure stays in the store.
         for number, tried in enumerate(self._tried(attempts())):
-            position, kept, faults = begun[number]
+            position, one = begun[number]
             if tried is not None and tried.violation is not None:
                 surplus = tried.run_directory
-                if found is None:
-                    found, self.result.faults = position, [fault.to_data() for fault in faults]
+                if found is None and len(one.faults) <= most:
+                    self._best, self._run, self.result.faults = tried, self._run._replace(only=one.only), one.faults
                     surplus, self.result.run_directory = self.result.run_directory, tried.run_directory
+                found = position if found is None else found
                 if surplus is not None and surplus not in (self._original, self.result.run_directory):
                     shutil.rmtree(surplus, ignore_errors=True)
             elif found is None and (number + 1) % self._tries == 0:
-                self._failed_to_fail.add(tuple(kept))
+                self._failed_to_fail.append(one)
         return found
 
     def _tried(self, attempts: Iterable[Attempt]) -> Iterator[Tried | None]:
@@ -193,3 +265,11 @@ class _Search:
                 self._is_cut_short = True
                 return
             yield one
+
+
+def _read(schedule: Iterable[Any]) -> list[Fault]:
+    return [fault_from_data(fault, "shrinking") for fault in schedule]
+
+
+def _written(faults: Iterable[Fault]) -> Faults:
+    return [fault.to_data() for fault in faults]

@@ -46,7 +46,7 @@ class Outcome:
     @property
     def verdict(self) -> str:
         """`valid`, `invalid`, `unknown` or `not-applicable`."""
-        return NOT_APPLICABLE if self.not_applicable or self.result is None else self.result.verdict
+        return NOT_APPLICABLE if self.not_applicable or self.result is None else self.result.run.verdict
 
 
 @dataclass(slots=True)

@@ -1,9 +1,11 @@
 """The verdict about an application, and the stored run."""
 
 import io
+import json
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
@@ -12,9 +14,11 @@ from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.harness.application import summary
 from fencepost.harness.application.course import Course, Outputs, final_header
 from fencepost.harness.application.missed_faults import missed_faults
+from fencepost.harness.application.python_terms import in_python_terms
 from fencepost.harness.application.records import disagreement, keys_of, outputs_of
 from fencepost.harness.report.writing import CheckedRun, write_report
 from fencepost.harness.runs.run import RunResult, finish, report
+from fencepost.harness.runs.verdict_word import VerdictWord
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.terminal import output
@@ -25,7 +29,7 @@ from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.store import RECORDING, RunWriter
+from fencepost.histories.store import RECORDING, RESULTS, RunWriter, read_json
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppEndTransaction, AppProduce
 
 #: The fields of a violation that hold the application's own text.
@@ -44,8 +48,8 @@ class ApplicationResult:
 
     @property
     def verdict(self) -> str:
-        """`valid`, `invalid` or `unknown`."""
-        return self._run.verdict
+        """`valid`, `invalid` or `unknown`. Only `valid` is true."""
+        return VerdictWord(self._run.verdict)
 
     @property
     def events(self) -> Sequence[Event]:
@@ -88,19 +92,21 @@ class ApplicationResult:
         """Return the violations without the steps of the cluster, where the message has the application's cause."""
         return summary.shown_violations(self.data)
 
-    def store(self, store: Path, name: str, with_records: bool) -> None:
+    def store(self, store: Path, name: str, with_records: bool, subject: str = "") -> None:
         """Store the run with its report. `data` then has `run_directory`, or says in `unstored` why not.
 
         Without the records, their keys and the output of the commands are not stored either.
+        subject: what was tested, such as the command. Only a run of the same subject and spec is replaced.
         """
         run, data = self._run, self.data
-        data["application"]["has_records"] = with_records
+        identity = sha256(json.dumps([subject, run.spec.to_data()], sort_keys=True).encode()).hexdigest()[:16]
+        data["application"] |= {"has_records": with_records, "identity": identity}
         kept = data
         if not with_records:
             violations = list(map(without_records, data["violations"]))
             kept = data | {"application": {**data["application"], "output": []}, "violations": violations}
         try:
-            with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data()) as writer:
+            with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has, identity)) as writer:
                 writer.history(run.header, run.events)
                 files = self._course.files | {RECORDING: partial(write_recording, self.recording)}
                 for file, write in files.items() if with_records else ():
@@ -131,6 +137,18 @@ class ApplicationResult:
         summary.add_stored(screen, self.data)
         screen.show()
         return text.getvalue()
+
+    def python_words(self) -> str:
+        """Like `words`, with the arguments of `LiveCluster` and of the fixtures in place of the options of `exec`."""
+        words = replace(self, data=in_python_terms(self.data, self._course.is_virtual)).words()
+        return words.replace("; --no-records leaves", "; records=False leaves")
+
+
+def _has(identity: str, directory: Path) -> bool:
+    try:
+        return bool(read_json(directory / RESULTS)["application"]["identity"] == identity)
+    except (FencepostError, KeyError, TypeError):
+        return False
 
 
 def without_records(violation: dict[str, Any]) -> dict[str, Any]:

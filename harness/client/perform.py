@@ -1,13 +1,14 @@
 """One run of a driver, as a campaign against an application performs it."""
 
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES, Role
 from fencepost.harness.application.feed import Feeder
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Feed, Plan, Run
@@ -20,10 +21,11 @@ from fencepost.harness.client.evidence import Evidence
 from fencepost.harness.client.jobs import Job, jobs_of
 from fencepost.harness.client.protocol import Library, Translator
 from fencepost.harness.client.table import Table, outcomes_of
-from fencepost.harness.client.transcript import Transcript
+from fencepost.harness.client.transcript import Exchange, Transcript
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.terminal.screen import Screen
+from fencepost.harness.wire.generated_faults import kafka_errors
 from fencepost.histories.durations import duration
 
 #: The arguments of `LiveCluster` that a driver needs. Only a pipeline's topics get hashes of their values, so the
@@ -35,6 +37,7 @@ CLUSTER = {
 #: How often a pipeline may give up in one run.
 RESTARTS = 1000
 _FEEDS = {Role.CONSUMER: Feed(FED, 3), Role.PIPELINE: Feed(INPUT, 3)}
+_NUMBER = re.compile(r"\d[\d.,]*")
 _LOOK_S = 0.5
 #: A run that has lost so much time to a busy machine cannot be valid, and only adds to the load.
 _HOPELESS_LAG_US = 45_000_000
@@ -47,10 +50,36 @@ class ClientPlan(Plan):
     library: Library
     properties: Mapping[str, str] = field(default_factory=dict)
 
+    def jobs(self, run: Run) -> list[Job]:
+        """Return the job of each instance."""
+        jobs = jobs_of(run.seed, self.library.unsupported, self.properties, is_plain=run.name == NO_FAULTS)
+        return [jobs[index] for index in run.only if index < len(jobs)] or jobs
+
+    def symptom(self, violation: Mapping[str, Any]) -> str:
+        """Several bugs can break one rule. They differ in the call or the error that the message names."""
+        return f"{violation['rule']} {_NUMBER.sub('', violation['message'])}"
+
+    def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
+        role = next((one.role for known, one in GUARANTEES.items() if known.name == rule), None)
+        roles = [] if role is None or run.only else [job["role"] for job in self.jobs(run)]
+        own = [index for index, one in enumerate(roles) if one == role]
+        return {f"the {role}": own} if 0 < len(own) < len(roles) else {}
+
+    def errors_in(self, result: ApplicationResult) -> list[dict[str, Any]]:
+        assert isinstance(result, ClientResult)
+        possible = kafka_errors()
+        return [
+            {"request": api, "error": error, "applied": False, "realistic": True}
+            for api, error in dict.fromkeys((one.api, error) for one in result.exchanges for error in one.errors)
+            if (error, False) in possible.get(api, ())
+        ]
+
 
 @dataclass(slots=True)
 class ClientResult(ApplicationResult):
     """`data` also has the library and its guarantees, and each violation the requests that led to it."""
+
+    exchanges: Sequence[Exchange] = ()
 
     def add_rows(self, screen: Screen) -> None:
         ApplicationResult.add_rows(self, screen)
@@ -60,7 +89,7 @@ class ClientResult(ApplicationResult):
 def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
     """Run the driver once in all its roles, and check it. Raises InputError."""
     assert isinstance(plan, ClientPlan)
-    jobs = jobs_of(run.seed, plan.library.unsupported, plan.properties, is_plain=run.name == NO_FAULTS)
+    jobs = plan.jobs(run)
     run = run._replace(instances=len(jobs))
     with infrequent_gc(), hiding_secrets(plan.properties), plan.new_cluster(run, watch) as cluster:
         plan = replace(plan, properties=cluster.security.client_properties() | dict(plan.properties))
@@ -117,6 +146,7 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
 
 def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResult:
     result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
+    result.exchanges = transcript.exchanges
     own = [one for one in result.data["violations"] if one["checker"] == ClientLibrary.name]
     if own:
         evidence = Evidence(result.run.header, result.events, transcript.exchanges)

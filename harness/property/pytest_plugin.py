@@ -119,6 +119,7 @@ def _fail_for_unread(unread: list[Callable[[], str]], why: str) -> None:
 
 
 def _judge_live_cluster(live: "LiveCluster") -> None:
+    from fencepost.harness.application.python_terms import in_python_terms
     from fencepost.harness.property.examples import warn_of
 
     if live.refusal is not None:
@@ -134,7 +135,8 @@ def _judge_live_cluster(live: "LiveCluster") -> None:
             ) from None
     if live.last_result is not None and live.last_result.verdict == "valid":
         about = live.last_result.data["application"]
-        warn_of([note for note in about["notes"] if note not in about["refusals"]])  # the fixture warns of those
+        notes = [note for note in about["notes"] if note not in about["refusals"]]  # the fixture warns of those
+        warn_of(in_python_terms(notes))
 
 
 def _judge_examples(examples: "dict[Hashable, Evidence]", notes: list[str], item: pytest.Item) -> None:
@@ -209,6 +211,7 @@ def cluster(fencepost_spec: Any) -> "ClusterUnderTest":
 def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
     """A running cluster for real Kafka clients, with `start(...)`, `inject(...)` and `assert_valid()`."""
     from fencepost.harness.application.live_cluster import LiveCluster
+    from fencepost.harness.application.python_terms import in_python_terms
     from fencepost.harness.property.examples import warn_of
     from fencepost.histories.errors import FencepostError
 
@@ -217,12 +220,14 @@ def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
     try:
         live = LiveCluster(**options | ({} if context.seed is None else {"seed": context.seed}))
     except (FencepostError, TypeError) as error:
-        raise pytest.fail.Exception(f"@pytest.mark.live_cluster: {error}", pytrace=False) from None
+        raise pytest.fail.Exception(
+            f"@pytest.mark.live_cluster: {in_python_terms(str(error))}", pytrace=False
+        ) from None
     request.node.stash[_LIVE] = live
     with live:
         live.inject(*([schedule] if isinstance(schedule, str) else schedule))
         yield live
-    warn_of(live.server.execution.gateway.refusals())
+    warn_of(in_python_terms(live.server.execution.gateway.refusals()))
 
 
 @pytest.fixture(scope="session")

@@ -91,8 +91,9 @@ class _Search:
         self.early: dict[int, SeedOutcome] = {}
         self._config, self._counted = config, counted
         self._guide = Guide(config.first) if config.guided else None
-        #: The lowest failing seed that `until_failure` has, and whether all lower seeds are done too.
+        #: The failing seed at which the campaign ends, as far as is known, and whether all lower seeds are done too.
         self._failure: int | None = None
+        self._failing: list[int] = []
         self._is_over = False
 
     @property
@@ -159,8 +160,9 @@ class _Search:
             again = config.subject.run_seed(replace(config, is_remote=False), outcome.seed)
             outcome.run_directory, outcome.unstored = again.run_directory, again.unstored
         self.early[outcome.seed] = outcome
-        if config.until_failure and campaign.is_found(outcome):
-            self._failure = outcome.seed
+        if (most := 1 if config.until_failure else config.most_failures) and campaign.is_found(outcome):
+            self._failing = sorted([*self._failing, outcome.seed])[:most]
+            self._failure = self._failing[-1] if len(self._failing) == most else None
         while self._next_seed in self.early and not self._is_over:
             self._count(self.early.pop(self._next_seed))
 
@@ -170,9 +172,10 @@ class _Search:
         self._counted(outcome)
         if self._guide is not None:
             self._guide.add(outcome.faults, outcome.states)
-        if self._config.until_failure and campaign.is_found(outcome):
+        if outcome.seed == self._failure:
             rules = campaign.sought_rules(outcome)
-            campaign.stopped = f"seed {outcome.seed} broke {joined(rules)}" if rules else "a failure was found"
+            found = "a failure was found" if self._config.until_failure else f"{len(self._failing)} seeds have failed"
+            campaign.stopped = f"seed {outcome.seed} broke {joined(rules)}" if rules else found
             self._is_over = True
 
     def finish(self) -> None:

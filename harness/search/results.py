@@ -67,6 +67,7 @@ class CampaignConfig:
     time_limit_s: no seed starts after this much wall-clock time.
     is_remote: the workers cannot reach the store. `run_campaign` sets it.
     subject: performs the runs. `spec` then only describes the cluster, and has no faults if they are generated.
+    most_failures: the campaign ends at so many failing seeds; None for no limit.
     """
 
     spec: RunSpec
@@ -84,6 +85,7 @@ class CampaignConfig:
     time_limit_s: float | None = None
     is_remote: bool = False
     subject: Subject | None = None
+    most_failures: int | None = None
 
     @property
     def name(self) -> str:

@@ -12,6 +12,7 @@ from itertools import count
 
 from fencepost.harness.virtual.guest import channel
 from fencepost.harness.virtual.guest.channel import Message
+from fencepost.harness.virtual.pace import Pace
 from fencepost.harness.virtual.process import Process
 from fencepost.harness.virtual.sleeper import Sleeper
 from fencepost.harness.wire.execution import WireExecution
@@ -21,11 +22,6 @@ from fencepost.harness.wire.server import Lag
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.model.kernel.randomness import Stream
 
-#: How late a process wakes up: (at most so long, weight). A real one is sometimes held up by others.
-_DELAYS_US = ((100, 235), (2_000, 20), (20_000, 1))
-_START_US = (1_000, 50_000)
-#: A process that wakes up more often in one second is this much later each time, as if it had used up its CPU.
-_QUICK_STEPS, _OVERLOADED_US = 500, 2_000
 _NEVER_US = 1 << 62
 
 
@@ -36,26 +32,19 @@ class Guest:
     seed: that of all its randomness. on_message: gets the messages that are not about time or connections.
     due_us: when it runs next. inbox: the messages that it then gets. notes: those that do not wake it up.
     connections: the gateway's number of each open connection, by its own.
-    steps: how often it has run in the virtual second `second`.
     """
 
     process: Process
     instance: int
     seed: str
     on_message: Callable[[Message], None]
-    delays: Stream
+    pace: Pace
     due_us: int
     inbox: list[Message] = field(default_factory=list)
     notes: list[Message] = field(default_factory=list)
     connections: dict[int, int] = field(default_factory=dict)
     is_started: bool = False
     is_paused: bool = False
-    second: int = 0
-    steps: int = 0
-
-    def delay_us(self) -> int:
-        """Return how late it wakes up this time."""
-        return self.delays.between(1, self.delays.weighted(_DELAYS_US)) + _OVERLOADED_US * (self.steps > _QUICK_STEPS)
 
 
 class VirtualServer:
@@ -136,8 +125,8 @@ class VirtualServer:
     def add(self, process: Process, instance: int, start: int, on_message: Callable[[Message], None]) -> Guest:
         """Let a new process take part. start: how often the instance has been started before."""
         seed, name = self.execution.spec.seed, f"instance {instance} start {start}"
-        delays = Stream(seed, name)
-        guest = Guest(process, instance, f"{seed} {name}", on_message, delays, self.now_us + delays.between(*_START_US))
+        pace = Pace(Stream(seed, name))
+        guest = Guest(process, instance, f"{seed} {name}", on_message, pace, self.now_us + pace.start_us())
         self._guests.append(guest)
         return guest
 
@@ -159,12 +148,11 @@ class VirtualServer:
     def tell(self, guest: Guest, message: Message) -> None:
         """Give a process a message, and wake it up for that."""
         if not guest.inbox and guest.is_started:
-            guest.due_us = min(guest.due_us, self.now_us + guest.delay_us())
+            guest.due_us = min(guest.due_us, self.now_us + guest.pace.delay_us(self.now_us))
         guest.inbox.append(message)
 
     def _step(self, guest: Guest) -> None:
-        second = self.now_us // 1_000_000
-        guest.second, guest.steps = second, guest.steps + 1 if second == guest.second else 0
+        guest.pace.note_step(self.now_us)
         inbox, guest.inbox, guest.notes = [*guest.notes, *guest.inbox], [], []
         messages = guest.process.step(self.now_us, inbox) if guest.is_started else guest.process.step()
         while messages and messages[-1][0] == channel.HELLO:
@@ -176,7 +164,9 @@ class VirtualServer:
             guest.seed += "'"
         if messages and messages[-1][0] == channel.WAIT:
             _, until_us, is_idle = messages.pop()
-            guest.due_us = _NEVER_US if until_us is None else until_us + (guest.delay_us() if is_idle else 0)
+            guest.due_us = (
+                _NEVER_US if until_us is None else until_us + (guest.pace.delay_us(until_us) if is_idle else 0)
+            )
             guest.due_us = self.now_us if guest.inbox else guest.due_us
         self._act(guest, messages)
 
@@ -184,6 +174,7 @@ class VirtualServer:
         for message in messages:
             match message:
                 case (channel.DATA, own, data) if own in guest.connections:
+                    guest.pace.note_request(self.now_us, data)
                     self.execution.take(Kind.DATA, guest.connections[own], data)
                 case (channel.CLOSE, own) if own in guest.connections:
                     self._close(guest.connections.pop(own))

@@ -50,7 +50,7 @@ def write_command(command: StoredCommand, path: Path) -> None:
     content = {
         "format": _FORMAT,
         **{name: getattr(command, name) for name in ("arguments", "directory", "sources")},
-        **{name: getattr(run, name) for name in ("name", "seed", "faults", "instances", "baseline")},
+        **{name: getattr(run, name) for name in ("name", "seed", "faults", "instances", "baseline", "only")},
         "topics": prepared
         and [[one.name, one.partitions, one.replication_factor, one.configs] for one in prepared.topics],
         "records": prepared and prepared.records,
@@ -85,6 +85,7 @@ def _command_of(data: dict[str, Any]) -> StoredCommand:
     }
     faults = [Occurrence(*one) if isinstance(one, list) else one for one in data["faults"]]
     run = Run(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
+    run = run._replace(only=[abs(int(one)) for one in data.get("only", ())])
     prepared = None
     if data["topics"] is not None:
         records = [(topic, int(index), [_record(*one) for one in share]) for topic, index, share in data["records"]]

@@ -60,9 +60,8 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
         remark(f"--jobs {jobs}: {shared[0]} changed during the run; runs must keep their files in FENCEPOST_RUN_DIR")
     schedules, notes = applicable(plan, series.reference, schedules) if schedules else ([], [])
     spec = replace(reference.result.run.spec, faults=[] if schedules else None, draw_from=plan.draw_from, duration_us=1)
-    config = campaign_config(
-        spec, options["runs"], options, subject=ApplicationSubject(plan, series.reference, schedules)
-    )
+    subject = ApplicationSubject(plan, series.reference, schedules)
+    config = campaign_config(spec, options["runs"], options, subject=subject, most_failures=options.get("failures"))
     done = run_with_progress(config, options["junit"], options)
     refusals = _refusals(done, reference.result)
     reduced: dict[str, Reduced] = {}

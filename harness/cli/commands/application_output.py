@@ -59,7 +59,8 @@ def add_reduced(screen: Screen, one: Reduced) -> None:
     screen.listed("differs", [one.difference] if one.difference else [])
     if one.runs > one.repeats or len(one.faults) < one.before:
         effort = f"({count(one.runs, 'run')}, {clock(one.elapsed_s)})"
-        screen.listed("shrunk", [f"{count(one.before, 'fault')} to {len(one.faults)}   {effort}"])
+        part = f", with only {one.part}" if one.part else ""
+        screen.listed("shrunk", [f"{count(one.before, 'fault')} to {len(one.faults)}{part}   {effort}"])
         if not one.finished:
             why = "interrupted" if one.interrupted else "the time limit was reached; a larger --budget may help"
             screen.listed("shrunk", [why], style="yellow")

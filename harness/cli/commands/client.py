@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 LIBRARIES = ("kafka-python", "aiokafka", "confluent-kafka")
 _TIME_LIMIT_US = 300_000_000
+#: A failure in virtual time repeats, so a few failing seeds say as much as many.
+_VIRTUAL_FAILURES = 3
 _MOST_JOBS, _JOBS_PER_CPU = 12, 3
 #: The options of `exec` that the driver protocol decides, with the values that stand for "not given".
 _FIXED: dict[str, Any] = {"topics": (), "pipelines": (), "key": None, "allow": (), "instances": 1}
@@ -50,7 +52,8 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     fencepost client --json -- ./my-driver
 
     LIBRARY is kafka-python, aiokafka or confluent-kafka. COMMAND is a driver for any other; see the driver protocol
-    in the manual. The first failure is repeated and shrunk. --verbose lists every guarantee.
+    in the manual. The first failure is repeated and shrunk; in virtual time that of each rule, and without --runs and
+    --time-limit the search ends at the third failing seed. --verbose lists every guarantee.
     """
     from fencepost.harness.application.instances import Command
     from fencepost.harness.client import driver, perform
@@ -74,7 +77,7 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
         timeout_us=options["timeout"],
         draw_from=options["faults"],
         name="client",
-        reduced_rules=1,
+        reduced_rules=None if options["virtual_time"] else 1,
         library=library,
         properties=properties,
     )
@@ -111,6 +114,7 @@ def _choose_defaults(options: dict[str, Any]) -> None:
 
     if options["runs"] is None and options["time_limit"] is None:
         options |= {"runs": len(options["schedules"])} if options["schedules"] else {"time_limit": _TIME_LIMIT_US}
+        options["failures"] = _VIRTUAL_FAILURES if options["virtual_time"] and not options["schedules"] else None
     most = 1 if options["port"] else _MOST_JOBS
     if options["port"] or not options["virtual_time"]:
         options["jobs"] = options["jobs"] or min(most, _JOBS_PER_CPU * available_cpus())

@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from fencepost.harness.application import summary
+from fencepost.harness.application.exact_shrinking import began_us
 from fencepost.harness.application.plan import Plan
 from fencepost.harness.application.reduction import Attempt, reduce_failure
 from fencepost.harness.application.verdict import ApplicationResult
@@ -149,7 +150,7 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
 def _show(screen: Screen, result: ApplicationResult) -> None:
     result.add_rows(screen)
     summary.add_stored(screen, result.data)
-    screen.show(result.verdict)
+    screen.show(result.run.verdict)
 
 
 def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) -> int:
@@ -166,11 +167,8 @@ def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) 
 
 
 def _violation_us(run_dir: Path) -> int:
-    """Return when the first violation began. It is mostly found only after the application has ended."""
+    """Return when the first violation began."""
     violations = replays.stored_results(run_dir).get("violations")
     if not violations:
         raise InputError(f"{run_dir}: this run has no violation; give --at a time, such as 12.5s")
-    first, events = violations[0], read_history(run_file(run_dir, HISTORY)).events
-    times_us = [events[index].time_us for index in first.get("events") or () if index < len(events)]
-    times_us += [step["time_us"] for step in first.get("steps") or () if type(step.get("time_us")) is int]
-    return int(min([first["time_us"], *times_us]))
+    return began_us(violations[0], read_history(run_file(run_dir, HISTORY)).events)

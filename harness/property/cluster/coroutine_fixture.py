@@ -17,8 +17,10 @@ from fencepost.harness.application.course import Verification
 from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Plan, Run, Time
+from fencepost.harness.application.python_terms import in_python_terms
+from fencepost.harness.application.summary import without_checker
 from fencepost.harness.application.topic_access import Record
-from fencepost.harness.application.verdict import ApplicationResult, without_checker
+from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
 from fencepost.harness.property.cluster.unread_topics import unread_topics
 from fencepost.harness.property.context import context
@@ -84,7 +86,10 @@ class _TestTime(Time):
     cluster: _TestCluster = field(init=False)
 
     def new_cluster(self, arguments: dict[str, Any], run: Run, watch: ProgressListener) -> _TestCluster:
-        self.cluster = _TestCluster(Launcher(lambda _: partial(launch_coroutine, self.application)), **arguments)
+        try:
+            self.cluster = _TestCluster(Launcher(lambda _: partial(launch_coroutine, self.application)), **arguments)
+        except InputError as error:
+            raise InputError(f"@pytest.mark.virtual_cluster: {in_python_terms(str(error), is_virtual=True)}") from None
         for topic, records in self.inputs.items():
             self.cluster.produce_many(topic, records)
         return self.cluster
@@ -169,7 +174,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
                 [*(one.removeprefix("AssertionError: ") for one in errors), _words(plan, run, time, result, notes)]
             )
         )
-    warn_of([*notes, *result.data["application"]["notes"]])
+    warn_of([*notes, *in_python_terms(result.data["application"]["notes"], is_virtual=True)])
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 
 
@@ -196,4 +201,4 @@ def _words(plan: Plan, run: Run, time: _TestTime, result: ApplicationResult, not
             again = plan.run(run, NO_PROGRESS)
             where = difference(Path(directory), again, time.cluster.observed.lines)
             lines.insert(0, "The run repeats exactly." if where is None else f"A second run differs: {where}")
-    return "\n".join([result.words().rstrip(), *lines])
+    return "\n".join([result.python_words().rstrip(), *lines])

@@ -47,7 +47,7 @@ def is_shown() -> bool:
 def store_failed_application(result: "ApplicationResult", with_records: bool) -> str | None:
     """Store the run of the current test's coroutine. Return its directory, or None if it cannot be stored."""
     store = context.store if context.folder == Path.cwd() else context.folder / context.store
-    result.store(store, _name(context.test), with_records)
+    result.store(store, _name(context.test), with_records, context.test)
     return result.data["run_directory"]  # type: ignore[no-any-return]
 
 

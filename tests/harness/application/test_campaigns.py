@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from command_line import Command, in_process
 
-from fencepost.harness.application import instances, load
+from fencepost.harness.application import load, real_supervisor
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.histories.event import Event
 
@@ -65,7 +65,7 @@ def program(source: str, *arguments: str) -> tuple[str, ...]:
 def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     """A busy test machine must not decide the verdicts. The workers of a campaign do not know that."""
     monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
-    monkeypatch.setattr(instances, "_cpu_wait_s", lambda _: 0.0)
+    monkeypatch.setattr(real_supervisor, "_cpu_wait_s", lambda _: 0.0)
     monkeypatch.chdir(tmp_path)
     return in_process(monkeypatch, capfd)
 
@@ -198,7 +198,7 @@ def test_no_process_outlives_a_campaign(tmp_path: Path, number: int) -> None:
 def test_a_stall_on_a_busy_machine_is_unknown(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, wait_s: float, verdict: str
 ) -> None:
-    monkeypatch.setattr(instances, "_cpu_wait_s", lambda _: wait_s)
+    monkeypatch.setattr(real_supervisor, "_cpu_wait_s", lambda _: wait_s)
     _, data = executed(
         fencepost, "--feed", "orders:20/s", "--duration", "1s", "--recover-within", "2s", *program(STUCK)
     )

@@ -9,9 +9,9 @@ import pytest
 from fencepost.harness.application import real_time, reduction
 from fencepost.harness.application.campaign import ApplicationSubject
 from fencepost.harness.application.instances import Command
-from fencepost.harness.application.plan import Plan
+from fencepost.harness.application.plan import Plan, Run
 from fencepost.harness.application.profile import Profile
-from fencepost.harness.application.reduction import Attempt, Reduced, Tried, reduce_failures
+from fencepost.harness.application.reduction import Attempt, Reduced, Smaller, Tried, reduce_failures
 from fencepost.harness.application.series import Reference
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
@@ -75,3 +75,22 @@ def test_an_exact_run_is_repeated_once(reduce: Reduce) -> None:
 
 def test_no_run_starts_after_the_budget(reduce: Reduce) -> None:
     assert reduce(lambda *_: True, budget_s=0).runs == 0
+
+
+def test_an_exact_run_keeps_only_a_part_and_gets_errors_in_place_of_faults(monkeypatch: pytest.MonkeyPatch) -> None:
+    """It fails with the pauses 1 to 3, or with the pause 2 and an error of Metadata."""
+    pause = {"kind": "pause", "at_us": 9_000_000, "duration_us": 1, "target": {"role": "broker"}}
+    pauses = [{**pause, "draws": n} for n in range(5)]
+    errors = [{"request": name, "error": "LEADER_NOT_AVAILABLE"} for name in ("Produce", "Metadata")]
+
+    def attempt(one: Attempt) -> Tried:
+        has = {fault.get("request", fault["draws"]) for fault in one.run.faults}
+        fails = has >= {1, 2, 3} or has >= {2, "Metadata"}
+        guesses = [Smaller(pauses[:2], [1], "the reader"), Smaller(pauses[:4], [1], "the reader")]
+        return Tried({"rule": one.rule} if fails else None, list(range(5)), "", None, None, guesses, errors)
+
+    monkeypatch.setattr(reduction, "attempt", attempt)
+    plan = Plan(Command(["true"]), real_time.perform, is_exact=True)
+    reduced = reduction.reduce_failure(Attempt(plan, Run("one", 1, pauses), "Rule"), 600, True, NO_PROGRESS)
+    assert reduced.part == "the reader"
+    assert [(one["kind"], one["at_us"]) for one in reduced.faults] == [("pause", 2_000_000), ("fail", 2_000_000)]

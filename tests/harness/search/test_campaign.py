@@ -64,6 +64,11 @@ def test_until_failure_ends_at_the_lowest_failing_seed(config, jobs):
     assert campaign.stopped == "a failure was found"
 
 
+def test_a_campaign_ends_at_its_most_failures(config):
+    campaign = run_campaign(replace(config, first=6, seeds=1000, jobs=2, most_failures=2), quiet)
+    assert (campaign.done, campaign.count("invalid"), campaign.stopped) == (9, 2, "2 seeds have failed")
+
+
 def test_a_hunt_goes_on_until_a_rule_that_must_catch_the_bug_does(config):
     hunt = replace(config, first=6, seeds=1000, jobs=2, until_failure=True, sought=("WeakIsr",))
     campaign = run_campaign(hunt, quiet)

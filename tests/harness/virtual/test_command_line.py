@@ -176,10 +176,12 @@ def test_a_setup_and_a_check_with_another_client_leave_the_run_exact(fencepost: 
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("where", [("--jobs", "2"), ("--jobs", "1", "--dask", "local")], ids=["processes", "dask"])
-def test_seeds_have_the_same_digests_anywhere(fencepost: Command, where: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(
+    ("seeds", "where"), [(50, ("--jobs", "2")), (3, ("--jobs", "1", "--dask", "local"))], ids=["processes", "dask"]
+)
+def test_seeds_have_the_same_digests_anywhere(fencepost: Command, seeds: int, where: tuple[str, ...]) -> None:
     def digests(store: str, hash_seed: str, *options: str) -> dict[str, str]:
-        words = ("--runs", "3", "--keep", "all", "--no-shrink", "--store", store, *options)
+        words = ("--runs", str(seeds), "--keep", "all", "--no-shrink", "--store", store, *options)
         done = in_new_process(
             "exec", "--virtual-time", *words, "--", sys.executable, "app.py", "yes", PYTHONHASHSEED=hash_seed
         )
@@ -187,7 +189,7 @@ def test_seeds_have_the_same_digests_anywhere(fencepost: Command, where: tuple[s
         return {path.parent.name: json.loads(path.read_text())["digest"] for path in Path(store).glob("*/results.json")}
 
     here = digests("here", "1", "--jobs", "1")
-    assert len(set(here.values())) == 3
+    assert len(set(here.values())) == seeds
     assert digests("there", "2", *where) == here
 
 
@@ -204,6 +206,24 @@ def test_the_examples_get_the_same_verdict_in_both_times(
         assert [one["rule"] for one in result["violations"]] == rules
         assert result["verdict"] == ("invalid" if rules else "valid")
         assert result.get("shrunk", {}).get("difference") is None
+
+
+@pytest.mark.soak
+def test_only_a_run_of_the_same_command_is_replaced(fencepost: Command) -> None:
+    stored = [result_of(fencepost, *SMALL, idempotent=word)["run_directory"] for word in ("yes", "no", "yes")]
+    assert stored[0] == stored[2] != stored[1]
+
+
+@pytest.mark.soak
+def test_the_bugs_of_aiokafka_are_found_and_shrunk(fencepost: Command) -> None:
+    """The producer's is its issue 1017."""
+    if pytest.importorskip("aiokafka").__version__ != "0.15.0":
+        pytest.skip("another version may have other bugs")
+    shrunk = json.loads(in_new_process("client", "aiokafka", "--virtual-time", "--json").stdout)["shrunk"]
+    producer = shrunk["ProducerRecovers"]
+    assert (producer["part"], producer["finished"], len(producer["faults"]) <= 2) == ("the producer", True, True)
+    assert "OutOfOrderSequenceNumber" in Path(producer["run_directory"], "results.json").read_text()
+    assert fencepost("replay", producer["run_directory"])[0] == 0
 
 
 def test_a_service_that_never_ends_is_stopped(fencepost: Command) -> None:

@@ -14,6 +14,7 @@ import pytest
 from locations import ROOT
 from plugged_pytest import draw_less, run_pytest
 
+from fencepost.harness.application.python_terms import in_python_terms
 from fencepost.harness.property.context import FencepostWarning, context
 from fencepost.histories.errors import InputError
 from fencepost.strategies import application_faults
@@ -191,8 +192,9 @@ def consuming(*topics: str, reset: str = "earliest"):
     ],
 )
 def test_a_consumer_that_gets_no_record_fails_the_test(virtual_cluster, application, words: str) -> None:
-    with pytest.raises(AssertionError, match=f"(?s)UNKNOWN.*{words}"):
+    with pytest.raises(AssertionError, match=f"(?s)UNKNOWN.*{words}") as failure:
         virtual_cluster.run(application)
+    assert " --" not in str(failure.value)
 
 
 @pytest.mark.soak
@@ -255,6 +257,17 @@ def test_orders(virtual_cluster, faults): pass
     done = run_pytest(tmp_path, source)
     assert done.returncode == 1
     assert "were not given to virtual_cluster.run" in done.stdout
+
+
+@pytest.mark.virtual_cluster(expect="final")
+def test_messages_name_arguments_and_no_options(virtual_cluster) -> None:
+    with pytest.raises(InputError, match='virtual_cluster: expect="final": use it with pipelines=,'):
+        virtual_cluster.run(send)
+    result = {"gaps": ["use --until-caught-up or --allow duplicates:a.b."], "output": ["--verify"]}
+    assert in_python_terms(result, is_virtual=True) == {
+        "gaps": ['use until_caught_up=True or allow=["duplicates:a.b"].'],
+        "output": ["--verify"],
+    }
 
 
 def test_bad_arguments(virtual_cluster) -> None:
