@@ -13,6 +13,7 @@ If a report contradicts an earlier one (the quorum lost its disks), the view not
 """
 
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.routing import Consumer, handles
@@ -155,6 +156,7 @@ def key_of(name: str) -> str:
     return name.partition("/")[0]
 
 
+@lru_cache(maxsize=1024)
 def topic_of(name: str) -> str:
     """Return "orders" for "orders-0" or "orders-0/<topic id>"."""
     return name.partition("/")[0].rpartition("-")[0]

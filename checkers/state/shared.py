@@ -4,6 +4,7 @@ from typing import Any, NoReturn
 
 from fencepost.checkers.core.routing import Consumer, Handler
 from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.exchanges import Exchanges
 from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.metadata_view import MetadataView, topic_of
@@ -23,6 +24,7 @@ class SharedState:
     metadata: the committed brokers, topics and partitions. voters: the voters of the metadata quorum.
     ledger: the replicas' logs, and the committed and lost records. faults: what they affect.
     transactions: what clients saw of them. transaction_logs: their records, markers and states in the logs.
+    exchanges: the requests to coordinators, and their responses.
 
     A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.
     """
@@ -36,6 +38,7 @@ class SharedState:
         self.faults = FaultWindows(self.voters)
         self.transactions = Transactions(header)
         self.transaction_logs = TransactionLogs(header, self.ledger)
+        self.exchanges = Exchanges()
         self._failures: dict[str, str] = {}
 
     def is_deletion_requested(self, partition: str) -> bool:
@@ -84,5 +87,5 @@ class _Removed:
         raise LookupError(self._message)
 
 
-_PARTS = ("metadata", "voters", "ledger", "faults", "transactions", "transaction_logs")
+_PARTS = ("metadata", "voters", "ledger", "faults", "transactions", "transaction_logs", "exchanges")
 _BUILT_ON = {"metadata": ("ledger", "transaction_logs"), "ledger": ("transaction_logs",), "voters": ("faults",)}

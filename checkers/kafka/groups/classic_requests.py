@@ -16,7 +16,6 @@ from typing import Any
 from urllib.parse import unquote
 
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
 from fencepost.checkers.kafka.offsets.generations import STALE
@@ -24,7 +23,6 @@ from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.kafka.promises.decisions import DECIDED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
@@ -63,13 +61,12 @@ class _Group:
         return has_join or any(removal.why != "replaced" for removal in self.removed.values())
 
 
-class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
+class ClassicRequests(ExchangeChecker):
     """Takes constant time for each heartbeat, and one pass over the members for each generation."""
 
     name = "classic-requests"
     rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE, DECIDED)
-    request_f = ev.GroupRequest.F
-    needs = frozenset({request_f})
+    needs = frozenset({ev.GroupRequest.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -77,10 +74,6 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
         self._groups: dict[tuple[int, str], _Group] = {}
         #: member id -> the instance id with which it has joined
         self._instances: dict[str | None, str | None] = {}
-
-    def _report(self, rule: Rule, did: str, event: ev.KeyedObservation, *others: Event) -> None:
-        message = f"At {seconds(event.time_us)} coordinator {event.node} of group {event.key} {did}"
-        self.report(rule, message, event, [other.index for other in others])
 
     # --- the group ------------------------------------------------------------------------------------------------
 
@@ -94,8 +87,6 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
         for place, group in list(self._groups.items()):
             if place[0] == event.node and event.key in (None, group.home):
                 del self._groups[place]
-        if isinstance(event, ev.NodeStopped):
-            self.stopped(event.node)
 
     @handles()
     def _on_end_of_group(self, event: ev.ConsumerGroupChanged | ev.OffsetDeleted) -> None:
@@ -118,7 +109,7 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
             event, home, event.generation, {*event.members}, None, event.leader
         )
         if before is not None and (problem := _generation_problem(before, event)):
-            self._report(FOLLOWS, f"began generation {event.generation} {problem}", event, before.began)
+            self.report_coordinator(FOLLOWS, f"began generation {event.generation} {problem}", event, before.began)
 
     @handles()
     def _on_assignment(self, event: ev.GroupAssignment) -> None:
@@ -127,12 +118,12 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
         group.assignment = given = dict(event.assignment)
         did = f"gave generation {event.generation} the assignment {given}"
         if event.generation != group.generation or group.is_rebalancing:
-            self._report(FOLLOWS, f"{did}, although the next rebalance had begun", event, group.began)
+            self.report_coordinator(FOLLOWS, f"{did}, although the next rebalance had begun", event, group.began)
         elif not any(given == {one: sent.get(one, []) for one in group.members} for sent in group.proposals):
             sent = f"sent {group.proposals[-1]}" if group.proposals else "sent none"
-            self._report(FOLLOWS, f"{did}, but the group's leader had {sent}", event, group.began)
+            self.report_coordinator(FOLLOWS, f"{did}, but the group's leader had {sent}", event, group.began)
         elif not self._is_stored(group, event):
-            self._report(DECIDED, f"{did}, but {group.home} had not committed it", event, group.began)
+            self.report_coordinator(DECIDED, f"{did}, but {group.home} had not committed it", event, group.began)
 
     def _is_stored(self, group: _Group, event: ev.GroupAssignment) -> bool:
         """A group's record is `group=g3[...]`."""
@@ -148,7 +139,6 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
 
     @handles()
     def _on_request(self, request: ev.GroupRequest) -> None:
-        self.opened(request)
         if (group := self._groups.get((request.node, request.key))) is None:
             return
         if request.api == "join":
@@ -159,7 +149,7 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
 
     @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
-        request = self.closed(response)
+        request: ev.GroupRequest = self.state.exchanges.answered
         api, group = request.api, self._groups.get((response.node, response.key))
         if api == "join" and response.error is None:
             self._instances[response.member] = request.instance
@@ -168,18 +158,18 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
         if request.index < group.began.index and response.time_us > group.began.time_us:
             return  # It was handled before a downgrade.
         group.waiting.pop(request.request, None)
-        if response.error in _FENCING_ERRORS and self.handled_at(response) is request:
+        if response.error in _FENCING_ERRORS and self.state.exchanges.handled_at(ev.GroupRequest, response) is request:
             self._check_refusal(group, request, response)
         elif response.error is None and (problem := _response_problem(group, request, response)):
             did = f"accepted the {api} of member {response.member or request.member}"
-            self._report(TRUE_RESPONSE, f"{did}, {problem}", response, request, group.began)
+            self.report_coordinator(TRUE_RESPONSE, f"{did}, {problem}", response, request, group.began)
 
     def _check_refusal(self, group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> None:
         is_member = request.member in group.members and request.instance in (None, self._instances.get(request.member))
         if is_member and (request.api in ("join", "leave") or request.generation == group.generation):
             did = f"refused the {request.api} of member {request.member} with {response.error}"
             why = f"although it is a member of generation {group.generation}"
-            self._report(SPURIOUS, f"{did}, {why}", response, request, group.began)
+            self.report_coordinator(SPURIOUS, f"{did}, {why}", response, request, group.began)
 
     @handles()
     def _check_commit(self, event: ev.OffsetsAccepted) -> None:
@@ -190,7 +180,7 @@ class ClassicRequests(ExchangeChecker[ev.GroupRequest]):
         if event.generation != group.generation or event.member not in group.members | group.rejoined:
             did = f"accepted a commit of {event.member or 'no member'} in generation {event.generation}"
             why = f"although generation {group.generation} has the members {sorted(group.members)}"
-            self._report(STALE, f"{did}, {why}", event, group.began)
+            self.report_coordinator(STALE, f"{did}, {why}", event, group.began)
 
 
 def _generation_problem(before: _Group, event: ev.GroupGeneration) -> str | None:

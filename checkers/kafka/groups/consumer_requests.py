@@ -9,26 +9,22 @@ a revocation.
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.coordinators import is_entitled
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
 
 _Group = ev.ConsumerGroupChanged
 
 
-class ConsumerRequests(ExchangeChecker[ev.GroupRequest]):
+class ConsumerRequests(ExchangeChecker):
     """Each change costs one pass over the group."""
 
     name = "consumer-requests"
     rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE)
-    request_f = ev.GroupRequest.F
-    needs = frozenset({request_f, _Group.F})
+    needs = frozenset({ev.GroupRequest.F, _Group.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -39,21 +35,14 @@ class ConsumerRequests(ExchangeChecker[ev.GroupRequest]):
         #: The groups in which a member has a regular expression. A snapshot adds its matches to the topics.
         self._with_regex: set[str] = set()
 
-    def _report(self, rule: Rule, did: str, event: ev.KeyedObservation, *others: Event) -> None:
-        message = f"At {seconds(event.time_us)} coordinator {event.node} of group {event.key} {did}"
-        self.report(rule, message, event, [other.index for other in others])
-
     @handles()
     def _on_unload(self, event: ev.CoordinatorUnloaded | ev.NodeStopped) -> None:
         for place, group in list(self._groups.items()):
             if place[0] == event.node and event.key in (None, group.partition):
                 del self._groups[place]
-        if isinstance(event, ev.NodeStopped):
-            self.stopped(event.node)
 
     @handles()
     def _on_request(self, request: ev.GroupRequest) -> None:
-        self.opened(request)
         if (group := self._groups.get((request.node, request.key))) is not None:
             self._around[request.index] = group, group
         if request.regex:
@@ -63,17 +52,20 @@ class ConsumerRequests(ExchangeChecker[ev.GroupRequest]):
 
     @handles()
     def _on_changed(self, group: _Group) -> None:
-        before, request = self._groups.pop((group.node, group.key), None), self.handled_at(group)
+        before, request = (
+            self._groups.pop((group.node, group.key), None),
+            self.state.exchanges.handled_at(ev.GroupRequest, group),
+        )
         if not group.is_dropped:
             self._groups[group.node, group.key] = group
-        if request is not None and request.request not in self.open[group.node]:
+        if request is not None and request not in self.state.exchanges.waiting(ev.GroupRequest, group.node, group.key):
             request = None
         if request is not None and group.why == "deletion":
             self._around.pop(request.index, None)
         elif request is not None and (group.why == "downgrade" or request.member in ("", group.member)):
             self._around[request.index] = before, group
         if before is not None and not group.is_dropped and (problem := self._change_problem(before, group, request)):
-            self._report(FOLLOWS, problem, group, before, *filter(None, [request]))
+            self.report_coordinator(FOLLOWS, problem, group, before, *filter(None, [request]))
 
     def _change_problem(self, before: _Group, group: _Group, request: ev.GroupRequest | None) -> str | None:
         """Only a member's own request changes what it holds. A static member that leaves gives up what it revokes."""
@@ -99,20 +91,20 @@ class ConsumerRequests(ExchangeChecker[ev.GroupRequest]):
         group = self._groups.get((event.node, event.key))
         if group is not None and group.members and event.generation < 0:
             did = f"accepted a commit without a member epoch, although it has the members {sorted(group.members)}"
-            self._report(STALE, did, event, group)
+            self.report_coordinator(STALE, did, event, group)
 
     # --- responses ------------------------------------------------------------------------------------------------
 
     @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
-        request = self.closed(response)
+        request: ev.GroupRequest = self.state.exchanges.answered
         if (around := self._around.pop(request.index, None)) is None:
             return
         (before, after), name = around, response.member or request.member
         if response.error is not None:
             self._check_refusal(after, request, response)
         elif problem := self._response_problem(before, after, name, request, response):
-            self._report(
+            self.report_coordinator(
                 TRUE_RESPONSE, f"accepted the {request.api} of member {name}, {problem}", response, request, after
             )
 
@@ -128,7 +120,7 @@ class ConsumerRequests(ExchangeChecker[ev.GroupRequest]):
         is_right = request.generation == member["epoch"] and request.api != "commit"
         if response.error == "UNKNOWN_MEMBER_ID" or (response.error == "ILLEGAL_GENERATION" and is_right):
             did = f"refused the {request.api} of member {request.member} with {response.error}"
-            self._report(
+            self.report_coordinator(
                 SPURIOUS, f"{did}, although it is a member in epoch {member['epoch']}", response, request, group
             )
 

@@ -41,6 +41,8 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 #: An operation that takes longer than this keeps its application from polling.
 _SLOW_US = 500_000
+#: How often a group is checked again that has converged, and in which nothing changes.
+_RECHECK_US = 250_000
 
 
 @dataclass(slots=True)
@@ -48,7 +50,7 @@ class _Group:
     """What is known about one group.
 
     changed: the last event of its coordinators or consumers. busy_until_us: when all its applications poll again.
-    snapshot: that of the newest coordinator, if it is a consumer group.
+    looked_us: when it was last checked. snapshot: that of the newest coordinator, if it is a consumer group.
     unled_since_us: its last snapshot, until a classic generation has a leader that watches the topics.
     is_replaced: a static member of the classic group was replaced without a rebalance.
     is_exempt: it is not checked, because it has consumers that report nothing, or because of a violation.
@@ -56,6 +58,7 @@ class _Group:
 
     changed: Event
     busy_until_us: int = 0
+    looked_us: int = 0
     coordinator_epoch: int = -1
     unled_since_us: int | None = None
     snapshot: ev.ConsumerGroupChanged | None = None
@@ -96,8 +99,10 @@ class Convergence(ConsumerChecker):
         for name, group in self._groups.items():
             changed_us = max(group.changed.time_us, group.busy_until_us, heal.time_us)
             is_quiet = event.time_us >= max(changed_us + self._bound_us, heal.time_us + heal.quiet_us // 2)
-            if group.is_exempt or (group.has_converged and not is_quiet):
+            is_due = is_quiet and (is_end or event.time_us >= group.looked_us + _RECHECK_US)
+            if group.is_exempt or (group.has_converged and not is_due):
                 continue
+            group.looked_us = event.time_us
             if any(self._blocks(invocation, name, event.time_us) for invocation in self._open.values()):
                 group.busy_until_us = max(group.busy_until_us, event.time_us)
             elif (problem := self._problem(name, group, event.time_us)) is None:

@@ -33,14 +33,13 @@ _MARGIN_US, _ELECTION_US = 300_000, 1_100_000
 _Member = tuple[str, str]
 
 
-class Sessions(ExchangeChecker[ev.GroupRequest], DeadlineChecker):
-    """A clock runs for each member at each coordinator. Every request and every response starts it again."""
+class Sessions(ExchangeChecker, DeadlineChecker):
+    """A clock runs for each member at each coordinator. Every response to that member starts it again."""
 
     name = "sessions"
     rules = (SILENT, EARLY, FOLLOWS)
-    request_f = ev.GroupRequest.F
-    needs = frozenset({request_f})
-    frequent = frozenset({ev.DerivedState.F, ev.GroupRequest.F})
+    needs = frozenset({ev.GroupRequest.F})
+    frequent = frozenset({ev.DerivedState.F, ev.GroupResponse.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -57,16 +56,10 @@ class Sessions(ExchangeChecker[ev.GroupRequest], DeadlineChecker):
     # --- requests -------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_request(self, request: ev.GroupRequest) -> None:
-        self.opened(request)
-        if request.rebalance_timeout_us is not None and request.member:
-            self._note_timeouts(request.member, request)
-
-    @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
-        request = self.closed(response)
+        request: ev.GroupRequest = self.state.exchanges.answered
         member = response.member or request.member
-        if member != request.member:
+        if member and request.rebalance_timeout_us is not None:
             self._note_timeouts(member, request)
         if response.error in (None, "REBALANCE_IN_PROGRESS") and "heartbeat" in request.api and request.generation >= 0:
             self._heard[request.node, request.key, member] = request
@@ -115,15 +108,15 @@ class Sessions(ExchangeChecker[ev.GroupRequest], DeadlineChecker):
         for node, group in list(self._members):
             if node == event.node and event.key in (None, self.state.metadata.home(OFFSETS_TOPIC, group)):
                 self._set_members(event, group, ())
-        if isinstance(event, ev.NodeStopped):
-            self.stopped(event.node)
 
     def _needs(self, member: str, clock: Clock) -> Iterator[Needs]:
         """A member that waits for a response is not silent, and a removal needs a log that can be written."""
         node, home = clock.node, self.state.metadata.home(OFFSETS_TOPIC, clock.key)
         kinds = ev.LeaderStart, ev.IsrChanged, ev.FollowerStart, ev.ReplicaStopped
         role = self.state.timeline.last(NOW, *kinds, node=node, key=home)
-        is_waiting = any(request.member == member for request in self.open[node].values())
+        is_waiting = any(
+            request.member == member for request in self.state.exchanges.waiting(ev.GroupRequest, node, clock.key)
+        )
         if isinstance(role, ev.LeaderStart | ev.IsrChanged) and not is_waiting:
             partition = self.state.ledger.named[home]
             if len(role.isr) >= max(partition.min_isr, partition.leaders[node].min_isr):
@@ -135,12 +128,11 @@ class Sessions(ExchangeChecker[ev.GroupRequest], DeadlineChecker):
     @handles()
     def _check_removal(self, event: ev.GroupMemberRemoved) -> None:
         self._set_members(event, event.key, self._members.get((event.node, event.key), set()) - {event.member}, False)
-        if event.why in ("left", "replaced") and not _asks_for(self.handled_at(event), event):
-            message = (
-                f"At {seconds(event.time_us)} coordinator {event.node} of group {event.key} removed member "
-                f"{event.member} ({event.why}), but no request had asked for that"
-            )
-            self.report(FOLLOWS, message, event)
+        if event.why in ("left", "replaced") and not _asks_for(
+            self.state.exchanges.handled_at(ev.GroupRequest, event), event
+        ):
+            did = f"removed member {event.member} ({event.why}), but no request had asked for that"
+            self.report_coordinator(FOLLOWS, did, event)
 
     @handles()
     def _check_expiry(self, event: ev.GroupMemberExpired) -> None:

@@ -37,13 +37,12 @@ class _Commit(NamedTuple):
     retention_us: int | None
 
 
-class CommitRequests(ExchangeChecker[ev.GroupRequest]):
+class CommitRequests(ExchangeChecker):
     """Takes constant time for each commit."""
 
     name = "commit-requests"
     rules = (AS_SENT, RETAINED)
-    request_f = ev.GroupRequest.F
-    needs = frozenset({request_f, ev.OffsetCommitAccepted.F})
+    needs = frozenset({ev.GroupRequest.F, ev.OffsetCommitAccepted.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -57,37 +56,26 @@ class CommitRequests(ExchangeChecker[ev.GroupRequest]):
     # --- commits --------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_request(self, request: ev.GroupRequest) -> None:
-        if request.offsets:
-            self.opened(request)
-
-    @handles()
     def _on_accepted(self, event: ev.OffsetsAccepted) -> None:
-        appended = event.key, event.member, event.generation, event.offsets
-        for one in self.open[event.node].values():
-            if (one.key, one.member, one.generation, one.offsets) == appended:
+        for one in self.state.exchanges.waiting(ev.GroupRequest, event.node, event.key):
+            if (one.member, one.generation, one.offsets) == (event.member, event.generation, event.offsets):
                 self._appended.add(one.index)
-        if isinstance(event, ev.OffsetCommitAccepted) and (request := self.handled_at(event)):
+        if isinstance(event, ev.OffsetCommitAccepted) and (
+            request := self.state.exchanges.handled_at(ev.GroupRequest, event)
+        ):
             for partition, offset in (event.record_offsets or {}).items():
                 entry = entry_at(self.state.ledger.named.get(event.partition), event.node, offset)
                 self._commits.setdefault((event.key, partition), []).append(_Commit(event, entry, request.retention_us))
 
     @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
-        if response.request not in self.open[response.node]:
-            return
-        request = self.closed(response)
-        if response.error is None and not response.partial and request.index not in self._appended:
-            message = (
-                f"At {seconds(response.time_us)} coordinator {response.node} of group {response.key} acknowledged the "
-                f"commit of {dict(request.offsets)} by {request.member or 'no member'} in generation "
+        request: ev.GroupRequest = self.state.exchanges.answered
+        if request.offsets and response.error is None and not response.partial and request.index not in self._appended:
+            did = (
+                f"acknowledged the commit of {dict(request.offsets)} by {request.member or 'no member'} in generation "
                 f"{request.generation}, but had appended no such commit"
             )
-            self.report(AS_SENT, message, response, (request.index,))
-
-    @handles()
-    def _on_stopped(self, event: ev.NodeStopped) -> None:
-        self.stopped(event.node)
+            self.report_coordinator(AS_SENT, did, response, request)
 
     # --- expiry ---------------------------------------------------------------------------------------------------
 

@@ -51,13 +51,12 @@ _CAUSED_BY = {"init": ("init",), "bump": ("init",), "fence": ("init",), "add": (
 _FINAL_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE", "TRANSACTION_ABORTABLE")
 
 
-class TransactionRequests(ExchangeChecker[ev.TxnRequest]):
+class TransactionRequests(ExchangeChecker):
     """Each request costs a look at the last states of its id."""
 
     name = "transaction-requests"
     rules = (FOLLOWS, TRUE_RESPONSE, ADDED)
-    request_f = ev.TxnRequest.F
-    needs = frozenset({request_f})
+    needs = frozenset({ev.TxnRequest.F})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -89,12 +88,7 @@ class TransactionRequests(ExchangeChecker[ev.TxnRequest]):
 
     @handles()
     def _on_request(self, request: ev.TxnRequest) -> None:
-        self.opened(request)
         self._seen_by[request.index] = self._possible(request.key, request.node, may_lag=request.api == "verify")
-
-    @handles()
-    def _on_stopped(self, event: ev.NodeStopped) -> None:
-        self.stopped(event.node)
 
     def _partitions_of(self, request: ev.TxnRequest) -> set[str]:
         """A group's partition may be added before __consumer_offsets exists."""
@@ -108,12 +102,11 @@ class TransactionRequests(ExchangeChecker[ev.TxnRequest]):
     @handles()
     def _check_state(self, event: ev.TxnStateWritten) -> None:
         new = self.state.transaction_logs.states[event.key][-1]
-        for waiting in self.open[event.node].values():
-            if waiting.key == event.key:
-                self._seen_by[waiting.index].append(None if new.name == DEAD else new)
+        for waiting in self.state.exchanges.waiting(ev.TxnRequest, event.node, event.key):
+            self._seen_by[waiting.index].append(None if new.name == DEAD else new)
         if new.name == ONGOING:
             self._added.update((new.producer_id, new.producer_epoch, partition) for partition in new.partitions)
-        request = self.handled_at(event) if new.why in _CAUSED_BY else None
+        request = self.state.exchanges.handled_at(ev.TxnRequest, event) if new.why in _CAUSED_BY else None
         possible = self._possible(event.key, event.node, event.index)
         if new.why in _CAUSED_BY and (request is None or request.api not in _CAUSED_BY[new.why]):
             why = "No request had asked for that"
@@ -153,7 +146,7 @@ class TransactionRequests(ExchangeChecker[ev.TxnRequest]):
 
     @handles()
     def _check_response(self, response: ev.TxnResponse) -> None:
-        request = self.closed(response)
+        request: ev.TxnRequest = self.state.exchanges.answered
         seen = self._seen_by.pop(request.index)
         if response.error is None:
             if any(one and one.replicated and self._confirms(one, request, response) for one in seen):

@@ -1,0 +1,43 @@
+"""Matches the responses and the decisions of coordinators with the requests that they got."""
+
+from collections import defaultdict
+from typing import Any, TypeVar
+
+from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+
+R = TypeVar("R", ev.GroupRequest, ev.TxnRequest)
+
+
+class Exchanges(Consumer):
+    """answered: the request of the last response, which is a `GroupRequest` or a `TxnRequest` like that response."""
+
+    def __init__(self) -> None:
+        self.answered: Any = None
+        #: node -> number -> a request that its process has not answered; node -> its last request
+        self._open: dict[int | None, dict[int, ev.Exchange]] = defaultdict(dict)
+        self._latest: dict[int | None, ev.Exchange] = {}
+
+    @handles()
+    def _take_request(self, request: ev.GroupRequest | ev.TxnRequest) -> None:
+        self._open[request.node][request.request] = self._latest[request.node] = request
+
+    @handles()
+    def _take_response(self, response: ev.GroupResponse | ev.TxnResponse) -> None:
+        self.answered = self._open[response.node].pop(response.request)
+
+    @handles()
+    def _take_stop(self, event: ev.NodeStopped) -> None:
+        self._open.pop(event.node, None)
+
+    def waiting(self, kind: type[R], node: int | None, key: str | None) -> list[R]:
+        """Return the requests about a group or a transactional id that the node has not answered."""
+        return [request for request in self._open[node].values() if isinstance(request, kind) and request.key == key]
+
+    def handled_at(self, kind: type[R], event: Event) -> R | None:
+        """Return the request about the event's key whose handler was running, or None if a timer caused the event."""
+        request = self._latest.get(event.node)
+        if isinstance(request, kind) and (request.time_us, request.key) == (event.time_us, event.key):
+            return request
+        return None
