@@ -9,7 +9,8 @@ Examples of violations:
   gets PRODUCER_FENCED, although it has no rival and did not time out. Or a transaction fails before any fault.
 
 *NoSpuriousFatalError.* In protocol version 1, a transaction may have to abort while a deposed coordinator still answers
-verifications.
+verifications. In any version, it may have to abort if it lasts as long as `producer.id.expiration.ms`, after which a
+partition forgets a verification.
 """
 
 from itertools import pairwise
