@@ -94,7 +94,7 @@ def _trigger(fault: dict[str, Any]) -> str:
     if trigger is None:
         return ""
     delay = f", {rounded_duration(trigger['delay_us'])} later" if trigger.get("delay_us") else ""
-    return f", at hit {trigger['count']} of the failpoint {trigger['point']}{delay}"
+    return f", at hit {trigger.get('count', 1)} of the failpoint {trigger['point']}{delay}"
 
 
 def _rest(record: dict[str, Any]) -> str:
