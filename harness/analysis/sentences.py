@@ -205,8 +205,12 @@ def _observation(event: Event, who: str, past: Past) -> str:
     return template.format_map(texts) + (f": {event.error}" if event.error else "")
 
 
-def without_needless_topic_ids(message: str) -> str:
-    """Remove the topics' ids from a violation's message, unless it is about two topics of one name."""
+def plain_message(message: str) -> str:
+    """Return a violation's message without Python's lists of names, and without the topics' ids.
+
+    The ids stay if it is about two topics of one name.
+    """
+    message = re.sub(r"\['[\w.@-]+'(?:, '[\w.@-]+')*\]", lambda names: re.sub(r"[][']", "", names[0]), message)
     topics = set(re.findall(r"([\w.-]+)@([0-9a-f]{16})", message))
     return without_topic_ids(message) if len(dict(topics)) == len(topics) else message
 

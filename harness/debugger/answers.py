@@ -6,7 +6,7 @@ from typing import Any
 
 from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.past import fields_of
-from fencepost.harness.analysis.sentences import brief, event_sentence
+from fencepost.harness.analysis.sentences import brief, event_sentence, plain_message
 from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.debugger.positions import Position, Positions, has_words
 from fencepost.harness.debugger.stored_run import StoredRun
@@ -44,7 +44,7 @@ class Answers:
         violation: the violation that the event shows, if any; it is printed first. limit: the number of causes.
         """
         if violation is not None:
-            self._printer.line((f"  {violation['rule']}  ", "bold red"), violation["message"], hang=4)
+            self._printer.line((f"  {violation['rule']}  ", "bold red"), plain_message(violation["message"]), hang=4)
             add_explanation(screen := Screen(self._printer, verbose=True), violation)
             screen.show()
             if isinstance(at, Event) and at.type == FAULT:

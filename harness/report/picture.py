@@ -11,6 +11,7 @@ from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.analysis.causes.happened_before import inferred_messages
 from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage, outages
 from fencepost.harness.analysis.past import Past
+from fencepost.harness.analysis.sentences import plain_message
 from fencepost.harness.report.lanes import node_lanes, partition_lanes
 from fencepost.harness.report.panels import panels, shown_partitions
 from fencepost.harness.text.words import NodeNames
@@ -18,7 +19,7 @@ from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.vocabulary import OBSERVATIONS
 
 _MAX_VIOLATIONS = 20
-_COPIED = ("rule", "message", "time_us", "node", "key", "events", "experiments", "untried", "parting")
+_COPIED = ("rule", "time_us", "node", "key", "events", "experiments", "untried", "parting")
 _OUTAGE_WORDS = {
     CONTROLLER: "no active controller",
     LEADER: "no reachable leader",
@@ -80,6 +81,7 @@ def explained_violations(
         shown.append(
             {
                 **{name: violation.get(name) for name in _COPIED},
+                "message": plain_message(violation.get("message", "")),
                 "steps": steps,
                 "means": None if rule is None else rule.statement.replace("`", ""),
                 "panels": panels(causes.past, subject, steps) if steps or not shown else [],

@@ -110,7 +110,9 @@ def report_page(run: CheckedRun) -> str:
         if one is not None:
             text, left_out = _fitting(one, room)
             room -= len(text)
-            pictures.append({"name": name, "packed": text, "facts": _facts(one), "notes": [*_notes(one), *left_out]})
+            pictures.append(
+                {"name": name, "packed": text, "facts": _facts(one, original), "notes": [*_notes(one), *left_out]}
+            )
     verdict = run.results.get("verdict", "unknown")
     rules = dict.fromkeys(violation["rule"] for violation in run.results.get("violations", []))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
@@ -179,13 +181,15 @@ def malformed_events_reported(run: CheckedRun) -> Iterator[None]:
         ) from None
 
 
-def _facts(run: CheckedRun) -> str:
-    """Return the line that summarises the run."""
+def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
+    """Return the line that summarises the run. original: the run that it was shrunk from, or itself."""
     results, end_us = run.results, run.events[-1].time_us if run.events else 0
     bugs = results["bugs"] if isinstance(results.get("bugs"), list) else []
+    seed, before = results.get("seed", "?"), (original or run).results.get("seed", "?")
     return " · ".join(
         [
-            f"{run.header.get('mode', 'history')}, seed {results.get('seed', '?')}",
+            f"{run.header.get('mode', 'history')}, seed {seed}"
+            + (f" (shrinking changed it from {before})" if before != seed else ""),
             *_cluster_words(results.get("judged")),
             *([f"with the known bug {joined(bugs)}"] if bugs else []),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",

@@ -49,10 +49,10 @@ def skipped_checks(unchecked: Iterable[Mapping[str, Any]]) -> list[str]:
     return [f"{count(rules.total(), 'check')} of {names[why]}: {why}" for why, rules in by_reason.items()]
 
 
-def expected_losses_words(reasons: Mapping[str, int]) -> list[str]:
+def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:
     """Return one line for all reasons, or none: "3 expected losses: 2 last-replica-standing, 1 unclean-election"."""
     each = [f"{number:,} {reason}" if len(reasons) > 1 else reason for reason, number in reasons.items()]
-    return [f"{count(sum(reasons.values()), 'expected loss')}: {', '.join(each)}"] if each else []
+    return [f"{count(sum(reasons.values()), thing)}: {', '.join(each)}"] if each else []
 
 
 def expected_losses(reasons: Iterable[str]) -> list[str]:

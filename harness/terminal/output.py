@@ -3,7 +3,7 @@
 import shlex
 import sys
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -11,7 +11,7 @@ from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.harness.analysis.coverage import checked_words
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
-from fencepost.harness.terminal.notes import expected_losses_words, notes_of, skipped_checks
+from fencepost.harness.terminal.notes import by_reason_words, notes_of, skipped_checks
 from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
 from fencepost.harness.terminal.violations import add_explanation, add_message, rules
 from fencepost.harness.text.plain import say
@@ -58,16 +58,18 @@ def print_run(
     verbose: bool = False,
     cluster: "ClusterUnderTest | None" = None,
     warnings: Iterable[str] = (),
+    setup: Screen | None = None,
 ) -> None:
     """Print the verdict of a run with its cause, what was checked, and the commands that show more.
 
-    warnings: about the user's settings that had no effect.
+    warnings: about the user's settings that had no effect. setup: has the rows about a real cluster.
     """
     screen, verdict = Screen(verbose=verbose), data["verdict"]
     add_verdict(screen, data)
     add_caveats(screen, verdict, "warning", warnings, "yellow")
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
     with screen.verbose_if(verdict == "invalid"):
+        screen.extend(setup or Screen())
         _add_run(screen, result, data)
     if cluster is not None:
         with screen.verbose_if(verdict == "invalid" and not cluster.is_own):
@@ -194,8 +196,16 @@ def add_verdict(screen: Screen, data: Mapping[str, Any], label: str = "") -> Non
         screen.listed("in all", [f"{count(len(violations), 'violation')} (results.json has them)"], USEFUL)
     _add_evidence(screen, data)
     add_tolerated(screen, verdict, data["excused"])
-    unchecked = skipped_checks(data.get("unchecked", ()))
-    add_caveats(screen, verdict, "not checked", ["; ".join(unchecked)] if unchecked else [])
+    add_unchecked(screen, verdict, data.get("unchecked", ()))
+
+
+def add_unchecked(screen: Screen, verdict: str, unchecked: Sequence[Mapping[str, Any]]) -> None:
+    """Add the number of checks that were left out for each reason; with --verbose, their rules too."""
+    reasons = Counter[str]()
+    for one in unchecked:
+        reasons[one["reason"]] += one["count"]
+    lines = skipped_checks(unchecked) if screen.verbose else by_reason_words(reasons, "check")
+    add_caveats(screen, verdict, "not checked", lines)
 
 
 def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
@@ -215,7 +225,7 @@ def add_tolerated(screen: Screen, verdict: str, excused: Iterable[Mapping[str, A
     """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
     if not screen.verbose:
         reasons = Counter(excuse["reason"] for excuse in excused)
-        add_caveats(screen, verdict, "tolerated", expected_losses_words(reasons))
+        add_caveats(screen, verdict, "tolerated", by_reason_words(reasons, "expected loss"))
         return
     by_reason: dict[str, list[str]] = {}
     for excuse in excused:

@@ -103,6 +103,10 @@ class Screen:
         """Add a program's output, such as a traceback. Only its last line is wrapped; others lose their middle."""
         return self._add(Row(_Form.QUOTE, label, list(lines), rank, below=below))
 
+    def extend(self, other: "Screen") -> None:
+        """Add the rows of another screen."""
+        self._rows += other._rows
+
     def _add(self, row: Row) -> Row:
         self._rows += [row] * bool(row.lines)
         return row

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.analysis.causes.steps import HANDLING
-from fencepost.harness.analysis.sentences import without_needless_topic_ids
+from fencepost.harness.analysis.sentences import plain_message
 from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Row, Screen
 from fencepost.harness.text.words import joined
 from fencepost.histories.durations import seconds
@@ -20,7 +20,7 @@ def rules(violations: Iterable[Mapping[str, Any]]) -> list[str]:
 
 def add_message(screen: Screen, violation: Mapping[str, Any], rank: float = ALWAYS) -> Row:
     """Add the rule and what happened."""
-    message, when = without_needless_topic_ids(violation["message"]), seconds(violation["time_us"])
+    message, when = plain_message(violation["message"]), seconds(violation["time_us"])
     when = "" if when in message else f" at {when}"
     return screen.heading((f"  {violation['rule']}", "bold"), f"{when}: {message}", hang=4, rank=rank)
 

@@ -45,6 +45,11 @@ def _has_replicas(past: Past, key: str) -> bool:
     return is_partition(key) and (bool(is_observed) or key in past.metadata.now.changed)
 
 
+def _only_allocates_producer_ids(event: Event) -> bool:
+    """Such a write names a broker, but changes nothing about its partitions and groups."""
+    return {kind for kind, _ in records_of(event)} == {"ProducerIdsRecord"}
+
+
 class Subject:
     """The partitions, groups and nodes of one violation.
 
@@ -143,7 +148,7 @@ class Subject:
             return 0.5 + 0.3 * is_own + 0.2 * (_SECTION.get(event.f) in self._sections)
         if isinstance(event, ev.ZkAnswered | ev.ZkWatch) and any(f"/{one}/" in f"{event.path}/" for one in self.topics):
             return 0.9
-        if key is not None or event.type != OBSERVE:
+        if key is not None or event.type != OBSERVE or _only_allocates_producer_ids(event):
             return 0
         if isinstance(event, _CONTROL) or any(self.has_broker(one.get("broker_id")) for _, one in records_of(event)):
             return 0.7

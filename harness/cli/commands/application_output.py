@@ -167,6 +167,7 @@ def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Col
     screen.caveats("note", notes + ([f"allowed damage in {', '.join(allowed)}"] if allowed else []))
     output.add_tolerated(screen, "valid", (loss for run in runs for loss in run["excused"]))
     summary.add_not_checked(screen, about)
+    output.add_unchecked(screen, "valid", [one for run in runs for one in run["unchecked"]])
     screen.listed("checked", [summary.totals_words(about)])
 
 

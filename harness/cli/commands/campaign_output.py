@@ -24,7 +24,7 @@ from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import TRANSACTIONS
 from fencepost.harness.terminal import junit, output
 from fencepost.harness.terminal.failure import Failure
-from fencepost.harness.terminal.notes import expected_losses_words
+from fencepost.harness.terminal.notes import by_reason_words
 from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
 from fencepost.harness.terminal.violations import add_details, rules
 from fencepost.harness.text.printer import Printer
@@ -122,7 +122,9 @@ def add_verdict(
         named = ({**loss, "message": f"seed {seed}: {loss['message']}"} for seed, loss in losses)
         output.add_tolerated(screen, verdict, named)
     elif verdict != "invalid":
-        screen.caveats("tolerated", expected_losses_words(campaign.expected_losses))
+        screen.caveats("tolerated", by_reason_words(campaign.expected_losses, "expected loss"))
+    with screen.verbose_if(verdict == "invalid"):
+        output.add_unchecked(screen, verdict, campaign.unchecked)
 
 
 def add_last_details(screen: Screen, campaign: Campaign) -> None:

@@ -20,11 +20,13 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import PATH, IntRange, Text
 from fencepost.histories.errors import EXIT_CODES, InputError
+from fencepost.histories.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.real.run.cluster import RealCluster
     from fencepost.harness.real.run.course import Target
     from fencepost.harness.real.run.spec import RealRunSpec
+    from fencepost.harness.terminal.screen import Screen
 
 #: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
 COMMANDS = ("kill", "stop", "start", "pause", "resume")
@@ -105,6 +107,7 @@ def run_and_report(target: "Target", options: dict[str, Any]) -> int:
     from fencepost.harness.schedules.schedule_file import given_schedule
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.junit import case_of, remove_junit, write_junit
+    from fencepost.harness.terminal.screen import Screen
 
     check_store(options["store"])
     if options["schedule"] is not None and options["faults"] != "all":
@@ -113,10 +116,13 @@ def run_and_report(target: "Target", options: dict[str, Any]) -> int:
     request = requested(schedule, options["seed"], options["duration"])
     request = request._replace(selection=options["faults"], excuses=not options["no_excuses"])
     remove_junit(options["junit"])
-    announce, began = (lambda *_: None) if options["as_json"] else partial(_print_setup, target), time.monotonic()
-    with real_run(target, request, options["store"], announce) as (result, data):
+    setup, began = Screen(verbose=options["verbose"]), time.monotonic()
+    with real_run(target, request, options["store"], partial(_add_setup, setup, target)) as (result, data):
         data.setdefault("replay", shlex.join(["fencepost", *_without_secrets(sys.argv[1:])]))
-        output.print_json(data) if options["as_json"] else output.print_run(result, data, options["verbose"])
+        if options["as_json"]:
+            output.print_json(data)
+        else:
+            output.print_run(result, data, options["verbose"], setup=setup)
     case = case_of(result.spec.name, data, data["replay"], time.monotonic() - began)
     write_junit(options["junit"], "real", lambda: [case])
     return EXIT_CODES[data["verdict"]]
@@ -146,10 +152,9 @@ def _without_secrets(arguments: Iterable[str]) -> list[str]:
     return [_PLACEHOLDER if before in flags else redacted(word, secrets) for before, word in pairwise(["", *words])]
 
 
-def _print_setup(target: "Target", cluster: "RealCluster", spec: "RealRunSpec") -> None:
-    """Print the cluster and, unless --flaw chooses them, the faults that it does not support."""
+def _add_setup(screen: "Screen", target: "Target", cluster: "RealCluster", spec: "RealRunSpec") -> None:
+    """Add the cluster and, unless --flaw chooses them, the faults that it does not support."""
     from fencepost.harness.real.network.proxies import LIMITS
-    from fencepost.harness.text.printer import Printer
     from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
@@ -157,9 +162,10 @@ def _print_setup(target: "Target", cluster: "RealCluster", spec: "RealRunSpec") 
         why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
         if why is not None and why != cluster.NOT_APPLICABLE:
             reasons.setdefault(why, []).append(kind)
-    page = Printer()
-    page.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
+    screen.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
     if cluster.sandbox.why_no_network is not None:
         limits = LIMITS if cluster.sandbox.link_control else _NO_COMPILER
-        page.listed("note", [f"hosts are loopback addresses: {cluster.sandbox.why_no_network}", limits], style="yellow")
-    page.listed("omitted", [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()], style="dim")
+        screen.caveats("note", [f"hosts are loopback addresses: {cluster.sandbox.why_no_network}; {limits}"], "yellow")
+    omitted = [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()]
+    number = count(sum(map(len, reasons.values())), "kind")
+    screen.caveats("omitted", omitted if screen.verbose or not omitted else [f"{number} of fault (--verbose says why)"])

@@ -11,6 +11,7 @@ from fencepost.checkers.state.snapshots import Log, Logs
 from fencepost.harness.analysis.past import Past, producer_of
 from fencepost.harness.report.panels.tables import Cells, Moment, distinct, heading, table
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.plurals import count
 
 #: (record, leader epoch) -> (producer id, "data" | "COMMIT" | "ABORT"), for transactional records and markers
 _Kinds = Mapping[tuple[str, int], tuple[int, str]]
@@ -128,7 +129,8 @@ def _row(
         is_diverging = right is not None and (right.record, right.epoch) != (entry.record, entry.epoch)
         status = "diverging" if is_diverging else "committed" if low < log.high_watermark else "uncommitted"
         producer, kind = kinds.get((entry.record, entry.epoch), (None, "data"))
-        text = kind if kind != "data" else entry.record if high == low + 1 else f"{high - low} records"
+        is_named = high == low + 1 and not partition.startswith("__")  # a coordinator's records have no short names
+        text = kind if kind != "data" else entry.record if is_named else count(high - low, "record")
         is_aborted = kind == "data" and producer is not None and _ending(kinds, log, low, producer) == "ABORT"
         cells.append({"state": status, "epoch": entry.epoch, "aborted": is_aborted, "text": text})
     name, role = past.names(broker), _role(past, partition, broker, index)

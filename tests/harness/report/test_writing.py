@@ -216,6 +216,9 @@ def test_the_shrunk_run_comes_first_and_the_original_on_demand(tmp_path: Path) -
     for path in (original, shrunk):
         page = report_page(stored_run(path))
         assert page.index('"name":"Shrunk run"') < page.index('"name":"Original run"')
+    assert "shrinking changed" not in page
+    (shrunk / "results.json").write_text(json.dumps({**results, "shrunk_from": results["digest"], "seed": 3}))
+    assert report_page(stored_run(shrunk)).count("seed 3 (shrinking changed it from 1)") == 1
     (shrunk / "results.json").write_text(json.dumps({**results, "shrunk_from": "another run's"}))
     assert "Shrunk run" not in report_page(stored_run(original))
 

@@ -71,8 +71,10 @@ def test_a_broker_without_acls_is_valid_and_no_secret_or_foreign_name_is_stored(
         *_RUN, *_schedule(("kill", 1)), "--kill", f"TOKEN={_TOKEN} touch down-{{node}}", "--start", "rm down-{node}"
     )
     assert (code, err, list(kafka.settings)) == (0, "", [FOREIGN])
-    assert "kafka-compatible, seed 1" in out
-    assert "; 1 fault in " in out
+    assert "kafka, 2 brokers, 2 clients, at " in out
+    results = json.loads(next(Path("store").glob("*/results.json")).read_text())
+    assert (results["mode"], results["seed"], results["coverage"]["faults"]) == ("kafka-compatible", 1, {"kill": 1})
+    assert (out.startswith("VALID\n"), "kinds of fault (--verbose" in out, out.count("\n") <= 10) == (True, True, True)
     assert "--kill YOUR_COMMAND" in _stored()
     assert _TOKEN not in out + _stored()
     assert FOREIGN not in _stored()
