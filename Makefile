@@ -3,12 +3,12 @@ VENV := .venv
 BIN := $(VENV)/bin
 SEEDS ?= 24
 SEQUENCES ?= 500
-SOAK_SEEDS ?= 2000
-SOAK_EXAMPLES ?= 20000
+SOAK_SEEDS ?= 12
+SOAK_EXAMPLES ?= 300
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help campaign test test-latest conformance conformance-all lint format soak bench docs lock clean
+.PHONY: help campaign test test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs lock clean
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds, under a minute)"
@@ -18,7 +18,8 @@ help:
 	@echo "make conformance-all  run all of those tests, on every release, with $(SEQUENCES) request sequences each (hours)"
 	@echo "make lint       check formatting, ruff's rules, strict types, import layers and cycles, determinism and generated pages"
 	@echo "make format     format all code with ruff"
-	@echo "make soak       run the long tests, check $(SOAK_EXAMPLES) small histories with every engine, then run $(SOAK_SEEDS) new seeds of each mode (5 s, 30 s, 120 s)"
+	@echo "make soak       run the long tests, $(SOAK_EXAMPLES) new small histories and $(SOAK_SEEDS) new seeds of each mode (under 30 minutes)"
+	@echo "make soak-all   the same with 20000 histories, 2000 seeds and every cluster of advise's tests (hours)"
 	@echo "make bench      measure the cost of runs, and compare the history checker with other checkers"
 	@echo "make docs       write the generated pages of docs/reference"
 	@echo "make lock       update the locked dependencies in requirements/"
@@ -49,18 +50,28 @@ format: $(VENV)/.installed-dev
 	$(BIN)/ruff check --quiet --fix-only .
 	$(BIN)/ruff format .
 
-soak: $(VENV)/.installed-dev
-	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) $(BIN)/python -m pytest -q tests/checkers/linearizability/test_agreement.py \
+soak: soak-examples soak-tests soak-seeds
+
+soak-all:
+	FENCEPOST_SOAK_ALL=1 $(MAKE) soak SOAK_SEEDS=2000 SOAK_EXAMPLES=20000
+
+# Tests of `make test`, with more examples.
+soak-examples: $(VENV)/.installed-dev
+	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) FENCEPOST_SOAK_OUTAGE_SEEDS=$$(($(SOAK_SEEDS) / 10 + 2)) \
+	  $(BIN)/python -m pytest -q -n auto --dist loadfile tests/checkers/linearizability/test_agreement.py \
 	  tests/checkers/linearizability/test_near_linear.py tests/checkers/linearizability/test_compiled.py \
 	  tests/checkers/linearizability/test_check.py tests/checkers/anomalies/transactions/test_cycles.py \
 	  tests/checkers/test_anomaly_models.py tests/checkers/anomalies/test_weak_consistency.py \
 	  tests/checkers/anomalies/transactions/test_exact.py tests/project/test_documents_property.py \
-	  tests/harness/advice/test_guarantees.py
-	$(BIN)/python -m pytest -q -n auto --dist loadfile -m soak
-	$(BIN)/python tests/support/isolation_axioms.py 1000
-	FENCEPOST_SOAK_OUTAGE_SEEDS=200 $(BIN)/python -m pytest -q tests/harness/analysis/test_outages_against_clients.py
+	  tests/harness/advice/test_guarantees.py tests/harness/analysis/test_outages_against_clients.py
+	$(BIN)/python tests/support/isolation_axioms.py $$(($(SOAK_EXAMPLES) / 20 + 15))
+
+soak-tests: $(VENV)/.installed-dev $(BIN)/uv
+	$(BIN)/python -m pytest -q -rs -n auto --dist loadfile -m soak
+
+soak-seeds: $(VENV)/.installed-dev
 	for mode in kraft zk; do for duration in 5s 30s 120s; do \
-	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --seeds $$(($(SOAK_SEEDS) / 3 + 1)) || exit 1; \
+	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --seeds $$((($(SOAK_SEEDS) + 2) / 3)) || exit 1; \
 	done; done
 
 bench: $(VENV)/.installed-dev
@@ -108,7 +119,10 @@ $(BIN)/python:
 # The C extensions are built with the package, and again when their sources change. Without a compiler they are skipped.
 NATIVE := $(wildcard checkers/linearizability/native/*.[ch] harness/real/hosts/*.c)
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check
-INSTALL = $(PIP) --no-build-isolation --no-deps -e .
+# A source distribution lacks the links of src/fencepost.
+LINK = for folder in checkers harness histories model nemesis; do \
+  test -d src/fencepost/$$folder || ln -sf ../../$$folder src/fencepost/$$folder; done
+INSTALL = $(LINK) && $(PIP) --no-build-isolation --no-deps -e .
 
 $(VENV)/.installed: requirements/campaign.txt pyproject.toml setup.py $(NATIVE) | $(BIN)/python
 	$(PIP) --require-hashes -r $<

@@ -2,8 +2,8 @@
 
 The extensions are the linearizability search and, on Linux, the library that is preloaded into real servers.
 
-Git on Windows and some archives do not create the symbolic links in src/fencepost. The packages are then taken from the
-links' targets, so that such a checkout installs the same files.
+Git on Windows and the source distribution lack the symbolic links in src/fencepost. The packages are then taken
+from the links' targets, so that such a checkout installs the same files.
 """
 
 import sys

@@ -5,12 +5,13 @@ import shutil
 import subprocess
 import sys
 import tarfile
+import tomllib
 import zipfile
 
 import pytest
+import yaml
 from click.testing import CliRunner
 from locations import ROOT
-from soak_cases import soak_after
 
 import fencepost
 from docs.generate import __main__ as reference
@@ -69,7 +70,29 @@ def test_every_folder_is_linked_into_the_package():
         assert link.resolve() == ROOT / folder
 
 
-@pytest.mark.parametrize("links", soak_after(1, [True, False]))
+@pytest.mark.soak
+@pytest.mark.skipif(not (ROOT / ".git").exists(), reason="it compares with what git tracks")
+def test_the_sdist_has_every_file_of_the_checkout(tmp_path):
+    """So `make test` has in it all that it needs."""
+    listed = subprocess.run(["git", "ls-files"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    tracked = {name for name in listed.splitlines() if (ROOT / name).is_file()}
+    for name in tracked:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / name, tmp_path / name)
+    with tarfile.open(_build("sdist", tmp_path)) as sdist:
+        assert tracked - {name.partition("/")[2] for name in sdist.getnames()} == set()
+
+
+def test_the_workflow_runs_every_supported_python():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    supported = [one.rpartition(" ")[2] for one in project["classifiers"] if " Python :: 3." in one]
+    (job,) = yaml.safe_load((ROOT / ".github" / "workflows" / "ci.yml").read_text(encoding="utf-8"))["jobs"].values()
+    assert (job["strategy"]["matrix"]["python"], job["steps"][-1]["run"]) == (supported, ".ci/run")
+    assert project["requires-python"] == f">={supported[0]}"
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("links", [True, False])
 def test_a_checkout_gives_the_whole_package_by_way_of_an_sdist(tmp_path, links):
     """Git on Windows writes small text files instead of the links."""
     checkout = tmp_path / "checkout"
@@ -87,9 +110,9 @@ def test_a_checkout_gives_the_whole_package_by_way_of_an_sdist(tmp_path, links):
     with tarfile.open(_build("sdist", checkout)) as sdist:
         sdist.extractall(tmp_path, filter="data")
     unpacked = tmp_path / f"fencepost-{fencepost.__version__}"
-    source = unpacked / "src" / "fencepost" if links else unpacked
     assert native
-    assert all((source / name).is_file() for name in native)
+    assert all((unpacked / name).is_file() for name in wanted)
+    assert not any((unpacked / "src" / "fencepost" / folder).is_dir() for folder in FOLDERS)
 
     with zipfile.ZipFile(_build("wheel", unpacked)) as wheel:
         names = wheel.namelist()

@@ -1,7 +1,21 @@
-"""The number of examples of slow property tests: a quarter in `make test`, and all in `make soak`."""
+"""How much the slow tests try: little in `make test`, more in `make soak`, and all in `make soak-all`."""
 
 import os
+from collections.abc import Sequence
+from typing import TypeVar
+
+T = TypeVar("T")
+
+IS_SOAK = "FENCEPOST_SOAK_EXAMPLES" in os.environ
+_IS_ALL = "FENCEPOST_SOAK_ALL" in os.environ
 
 
 def examples(full: int) -> int:
-    return full if "FENCEPOST_SOAK_EXAMPLES" in os.environ else full // 4
+    """Return the number of examples of a property test: a quarter in `make test`."""
+    return full if IS_SOAK else full // 4
+
+
+def spread(most: int, cases: Sequence[T]) -> list[T]:
+    """Return all cases in `make soak-all`, and otherwise at most this many, from all over the list."""
+    number = len(cases) if _IS_ALL else min(most, len(cases))
+    return [cases[place * len(cases) // number] for place in range(number)]

@@ -4,16 +4,16 @@ The guarantees are from Kafka's manual: "Replication" and "Availability and Dura
 chapter, and the descriptions of acks, min.insync.replicas and unclean.leader.election.enable. They are written here as
 arithmetic on counts of replicas, without any code of `advise`. Where the manual promises nothing, nothing is expected.
 
-`make test` runs a slice of the grid, `make soak` all of it.
+`make test` runs a slice of the grid, `make soak` another, and `make soak-all` all of it.
 """
 
-import os
 from functools import cache
 from itertools import product
 from math import ceil
 from typing import Any, NamedTuple
 
 import pytest
+from examples_budget import IS_SOAK, spread
 
 from fencepost.harness.advice.data import rows_data
 from fencepost.harness.advice.layout import layout_of
@@ -26,7 +26,6 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.shape import Shape
 
-IS_SOAK = "FENCEPOST_SOAK_EXAMPLES" in os.environ
 BROKERS = 6
 KEPT, COPY_LEFT, NO_COPY = "kept", "lost-copy-left", "lost-no-copy"
 WORSE = (KEPT, COPY_LEFT, "lost-metadata", NO_COPY)
@@ -62,7 +61,7 @@ SLICE = [
     Cluster("kraft", 3, 2, "all", False, 3),
     Cluster("zk", 3, 2, "all", False, 2),
 ]
-CLUSTERS = GRID if IS_SOAK else SLICE
+CLUSTERS = spread(7, GRID) if IS_SOAK else SLICE
 
 
 # --- what Kafka documents -----------------------------------------------------------------------------------------
@@ -237,7 +236,7 @@ def test_a_minimum_of_two_is_visibly_better_than_one() -> None:
         (Cluster("zk", 3, 2, "all", False, 2), False),
         *(
             (cluster, combined)
-            for cluster in SLICE[:-1]
+            for cluster in spread(1, SLICE[:-1])
             for combined in (False, True)
             if IS_SOAK and not (combined and cluster.mode == "zk")
         ),

@@ -1,0 +1,40 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    name: Python ${{ matrix.python }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.12", "3.13", "3.14"]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+          cache: pip
+          cache-dependency-path: requirements/*.txt
+      - name: Keep the jars of Kafka and ZooKeeper
+        uses: actions/cache@v4
+        with:
+          path: ~/.cache/fencepost
+          key: jars-${{ hashFiles('.ci/fetch-zookeeper', 'harness/real/java/**', 'harness/cli/commands/real_kafka.py') }}
+      - run: .ci/run
+        env:
+          PYTHON: python${{ matrix.python }}
