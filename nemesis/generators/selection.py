@@ -243,17 +243,13 @@ def _generate_remaining(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
     roles = rng.choice((("broker",), ("quorum",), ("broker", "quorum")))
     names = {"broker": "broker", "quorum": timing.quorum.removesuffix("s")}
     point = "transaction.decided" if timing.has_transactions else "sent:FetchRequest"
+    latest_us = max(timing.begin_us, timing.end_us * 3 // 4)
     return [
         Fault(
             rng.choice(REMAINING),
             0,
             None,
-            Trigger(
-                point,
-                1,
-                rng.between(timing.begin_us, max(timing.begin_us, timing.end_us * 3 // 4)),
-                rng.below(timing.session_timeout_us),
-            ),
+            Trigger(point, 1, rng.between(timing.begin_us, latest_us), rng.below(timing.session_timeout_us)),
             {"role": names[role]},
             remains=True,
         )

@@ -1,8 +1,8 @@
 """Sequences in which a request arrives after its sender has restarted or its epoch has ended.
 
-The receiver compares the request's broker epoch, leader epoch, generation or producer epoch with the current one. A
-network partition rarely delays a request until the sender's next incarnation has begun. So these sequences `hold` the
-request until then, or lose the response that carries the new epoch.
+The receiver compares the request's broker epoch or leader epoch with the current one. A network partition rarely delays
+a request until the sender's next incarnation has begun. So these sequences `hold` the request until then, or lose the
+response that carries the new epoch.
 """
 
 from fencepost.nemesis.core.fault_timing import FaultTiming

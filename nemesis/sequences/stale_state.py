@@ -1,8 +1,7 @@
 """Sequences in which a node acts on state that has just become stale.
 
-Examples are a leader's view of a follower's log, a controller's uncommitted writes, and a coordinator that has been
-replaced. Such a moment is short and leaves no trace once the update has arrived. So each sequence delays or blocks the
-update, and lets the node continue.
+An example is a leader's view of a follower's log. Such a moment is short and leaves no trace once the update has
+arrived. So each sequence delays or blocks the update, and lets the node continue.
 """
 
 from fencepost.nemesis.core.fault_timing import FaultTiming

@@ -1,7 +1,7 @@
-"""Sequences for ZooKeeper mode in which a controller, or the broker that it sends to, is replaced during a request.
+"""A sequence for ZooKeeper mode in which a controller is replaced during a request.
 
-Every epoch check of that mode guards against one of these two cases. A check is exercised only if a request is in
-flight at that moment, so these sequences cause the requests themselves.
+The checks of the controller's epoch are exercised only if a request is in flight at that moment, so the sequence causes
+the requests itself.
 """
 
 from fencepost.nemesis.core.fault_timing import FaultTiming

@@ -9,8 +9,29 @@ from fencepost.harness.runs.run import run, run_until_broken
 from fencepost.harness.simulation.execution import Execution, fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.sequences.kraft import ACTIVE
 from fencepost.nemesis.sequences.zombies import replaced_controller
-from fencepost.nemesis.sequences.zookeeper import deleted_controller
+
+
+def replaced_receiver(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A broker's session expires, and the controller's resulting requests are held.
+
+    Another broker registers again before they arrive, and the controller is too slow to cancel them.
+    """
+    session_us = timing.session_timeout_us
+    first = f"session ended {at_us}"
+    held_us = rng.between(session_us // 4, session_us // 3)
+    sent_us = at_us + held_us // 4
+    return [
+        Fault("hold", held_us, at_us, None, ACTIVE, others="brokers", direction="out"),
+        Fault("expire-session", 0, at_us, None, {"role": "standby-controller"}, name=first),
+        Fault("slow-controller", held_us // 2, sent_us, None, ACTIVE, delay_us=held_us),
+        Fault("expire-session", 0, sent_us, None, {"role": "standby-controller", "but": first}),
+    ]
+
 
 SPEC = RunSpec(seed=0, mode="zk", duration_us=6_000_000)
 TIMING = fault_timing_of(SPEC, config_of(SPEC), Execution(SPEC).phases)
@@ -22,7 +43,7 @@ OPENINGS = [
             seed=seed,
             faults=[
                 fault.to_data()
-                for turn, sequence in enumerate((replaced_controller, deleted_controller, replaced_controller))
+                for turn, sequence in enumerate((replaced_controller, replaced_receiver, replaced_controller))
                 for fault in sequence(Stream(seed, f"turn {turn}"), TIMING, "orders-0", 1_000_000 + turn * _STEP_US)
             ],
         )
