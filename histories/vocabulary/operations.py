@@ -236,9 +236,10 @@ class CreateAcl(AclChange, f="create-acl"):
 
 
 class DeleteAcl(AclChange, f="delete-acl"):
-    """`ok` may say whether the ACL existed."""
+    """`ok` may say whether the ACL existed. It adds repeated if an earlier attempt may still take effect."""
 
     deleted: bool | None = None
+    repeated: bool = False
 
 
 class DescribeTopics(MetadataRead, f="describe-topics"):

@@ -93,7 +93,7 @@ class DenialEnforced(BaseChecker):
 
     @handles()
     def _on_deletion(self, event: ev.DeleteAcl) -> None:
-        """A deletion may take effect as soon as it is requested, and at any later time if it is indeterminate."""
+        """A deletion may take effect as soon as it is requested, and at any later time if an attempt got no answer."""
         if event.type == INVOKE:
             resource_type, _, name = event.key.partition(":")
             denial = (event.principal, event.operation, resource_type, name)
@@ -102,7 +102,7 @@ class DenialEnforced(BaseChecker):
             self._in_force.pop(denial, None)
         else:
             denied = self._deleting.pop(event.process, None)
-            if denied is not None and event.type == INFO:
+            if denied is not None and (event.type == INFO or event.repeated):
                 self._in_doubt.add(denied)
 
     # --- the clients' results -------------------------------------------------------------------------------------

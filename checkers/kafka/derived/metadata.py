@@ -121,7 +121,7 @@ class ZkCaches(RowChecker):
 
     @handles()
     def _on_notified_change(self, event: ev.AlterConfig | ev.AclChange) -> None:
-        if event.type == INFO or (isinstance(event, ev.AlterConfig) and event.repeated):
+        if event.type == INFO or (isinstance(event, ev.AlterConfig | ev.DeleteAcl) and event.repeated):
             self._unnotified.add(event.key)
 
     @handles()

@@ -72,12 +72,20 @@ def test_a_denial_is_in_force_once_every_broker_has_applied_it() -> None:
     assert rules(served(history)) == ["DenialEnforced"]
 
 
-@pytest.mark.parametrize(("answer", "again"), [("ok", ["DenialEnforced"]), ("fail", ["DenialEnforced"]), ("info", [])])
-def test_a_denial_is_in_force_until_its_deletion_is_requested(answer: str, again: list[str]) -> None:
+@pytest.mark.parametrize(
+    ("answer", "result", "again"),
+    [
+        ("ok", None, ["DenialEnforced"]),
+        ("fail", None, ["DenialEnforced"]),
+        ("info", None, []),
+        ("ok", {**DENIAL, "repeated": True}, []),
+    ],
+)
+def test_a_denial_is_in_force_until_its_deletion_is_requested(answer: str, result: Any, again: list[str]) -> None:
     history = denied()
     history.client("invoke", "delete-acl", "topic:clicks", DENIAL, 0)
     assert rules(served(history)) == []
-    history.client(answer, "delete-acl", "topic:clicks", None, 0)
+    history.client(answer, "delete-acl", "topic:clicks", result, 0)
     history.applied(2, 41, "image", (40, "AccessControlEntryRecord", {**DENIAL, **CLICKS}))  # a slow standby
     assert rules(served(history)) == []
     history.applied(1, 61, "image", (60, "AccessControlEntryRecord", {**DENIAL, **CLICKS}))

@@ -99,14 +99,17 @@ def test_an_acknowledged_removal_is_committed_unless_a_controller_lags(
 
 
 @each_entry
-@pytest.mark.parametrize(("outcome", "is_violation"), [("info", False), ("ok", True), ("fail", True)])
+@pytest.mark.parametrize(
+    ("outcome", "result", "is_violation"),
+    [("info", {}, False), ("ok", {"repeated": True}, False), ("ok", {}, True), ("fail", {}, True)],
+)
 def test_an_earlier_request_explains_a_removal_only_if_it_is_indeterminate(
-    setting, removal, request_, read, outcome, is_violation
+    setting, removal, request_, read, outcome, result, is_violation
 ):
     history = WrittenHistory()
     history.applied(1, 1, "topic", TOPIC)
     history.client("invoke", *request_)
-    history.client(outcome, *request_)
+    history.client(outcome, *request_[:2], {**request_[2], **result})
     history.applied(1, 2001, "removed", (1000, *setting), (2000, *removal))
     assert rules(history) == (["DeletionRequested"] if is_violation else [])
 
