@@ -146,6 +146,14 @@ _FLAWS = (
         seen=((4, 1), (4, 4)),
     ),
     _Flaw(
+        "ELR-REMOVED-REPLICA",
+        "kraft",
+        "a partition that is reassigned to fewer replicas than min.insync.replicas stays offline after a crash",
+        _has_elr,
+        (4, 0),
+        seen=((4, 4),),
+    ),
+    _Flaw(
         "LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1), (4, 4))
     ),
     _Flaw(

@@ -40,6 +40,13 @@ class ClearsEligibleLeaders(ReplicationControl):
         ]
 
 
+class RemovedReplicaIsEligible(PartitionChangeBuilder):
+    """A replica that a reassignment removes joins the ELR like any other that leaves the ISR."""
+
+    def stays_replica(self, replica: int) -> bool:
+        return True
+
+
 _ELR = (("eligible.leader.replicas.enable", "true"),)
 
 BUGS: tuple[KnownBug, ...] = (
@@ -81,6 +88,16 @@ BUGS: tuple[KnownBug, ...] = (
         "ClearElrRecord (KAFKA-16540); TopicDelta.replay and ReplicationControlManager.replay of 4.1",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
         (ClearsEligibleLeaders,),
+        kafka_config=_ELR,
+    ),
+    KnownBug(
+        "ELR-REMOVED-REPLICA",
+        "kraft",
+        "A replica that a reassignment has removed stays an eligible leader replica. If the last member of the ISR "
+        "then crashes, the partition waits for that replica and never has a leader again.",
+        "PartitionChangeBuilder.maybePopulateTargetElr and canElectLastKnownLeader",
+        ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
+        (RemovedReplicaIsEligible,),
         kafka_config=_ELR,
     ),
 )

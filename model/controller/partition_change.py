@@ -162,8 +162,14 @@ class PartitionChangeBuilder:
         self._target_elr = tuple(
             replica
             for replica in candidates
-            if replica not in self.target_isr and replica not in self.unclean_shutdown_replicas
+            if replica not in self.target_isr
+            and replica not in self.unclean_shutdown_replicas
+            and self.stays_replica(replica)
         )
+
+    def stays_replica(self, replica: int) -> bool:
+        """Return whether the broker is a replica after this change. Kafka lacks this check (ELR-REMOVED-REPLICA)."""
+        return replica in self.target_replicas
 
     def _last_known_leader(self, leader: int, isr: tuple[int, ...] | None) -> tuple[int, ...] | None:
         """Return the new LastKnownElr, or None if it is unchanged.

@@ -130,6 +130,7 @@ _UNWRITTEN = "No acks=all produce to orders-0 succeeded"
 _EXAMPLES = {
     "late-deletion": ((), "AcknowledgedMetadataWrite", "no client is known to have deleted it since"),
     "changed-minimum": ((), "EventuallyWriteAcked", _UNWRITTEN),
+    "removed-replica": ((), "EventuallyWriteAcked", _UNWRITTEN),
     "changed-reassignment": (("--brokers", "4"), "EventuallyWriteAcked", _UNWRITTEN),
     "late-proposal": (("--brokers", "4", "--rate", "40"), "NoAckedRecordLost", "orders-0"),
     "late-metadata": (("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
