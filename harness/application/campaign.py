@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.harness.application.generated_faults import application_kinds, generate_faults
+from fencepost.harness.application.load import was_only_late
 from fencepost.harness.application.plan import Plan, Run
 from fencepost.harness.application.scenarios import COMMITTING, SCENARIOS, Occurrence, Schedule
 from fencepost.harness.application.series import Reference, has_only_missed, lack, run_aimed
@@ -92,7 +93,11 @@ class ApplicationSubject:
         began_s, cpu_s = time.monotonic(), time.process_time()
         with ending_cleanly():
             run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)
+            # It broke no rule, and one hiccup of the machine should not cost a long campaign its verdict.
+            if was_late := result.verdict == "unknown" and was_only_late(result.run.gaps):
+                run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)
             outcome = _outcome(run, result)
+            outcome.extra |= {"repeated_for_load": was_late}
             if not self.plan.cluster.get("records", True):  # the journal is in the store too
                 outcome.violations, outcome.details = list(map(without_records, outcome.violations)), []
             is_optional = any(one.is_optional and one.name == run.name for one in self.schedules)

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from command_line import Command, in_process
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application import load, real_supervisor
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.histories.event import Event
@@ -144,6 +145,25 @@ def test_a_campaign_is_resumed_only_with_the_same_command(fencepost: Command) ->
 def test_a_named_kind_that_never_happened_says_what_it_needs(fencepost: Command) -> None:
     code, data = executed(fencepost, "--runs", 2, "--faults", "reset,expire-login", *program(PRODUCER, "true"))
     assert (code, "expire-login needs clients that log in (--user)" in str(data["evidence"]["gaps"])) == (2, True)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("late_runs", "code"), [((1,), 0), ((1, 2), 2)])
+def test_a_run_whose_cluster_stood_still_is_repeated_once(fencepost: Command, late_runs: tuple[int], code: int) -> None:
+    stops_cluster = f"""
+with open("runs", "a") as runs:
+    if runs.tell() in {late_runs}:
+        os.system(f"kill -STOP {{os.getppid()}}; sleep 3; kill -CONT {{os.getppid()}}")
+    runs.write("x")
+"""
+    found, data = executed(fencepost, "--runs", 1, "--schedule", "lost-ack", *program(stops_cluster + PRODUCER, "true"))
+    assert (found, data["runs"][0]["repeated_for_load"], Path("runs").read_text()) == (code, True, "xxx")
+
+
+def test_a_stall_on_a_late_cluster_is_no_reason_to_repeat() -> None:
+    late = Gap(GapKind.ENVIRONMENT, "the machine was too slow to keep time: the cluster stood still for 3 s")
+    stall = Gap(GapKind.ENVIRONMENT, f"client-library: the producer did not go on, but {late.message}")
+    assert [load.was_only_late(gaps) for gaps in ([late], [late, stall], [])] == [True, False, False]
 
 
 def test_a_command_that_ends_before_its_feed_is_unknown(fencepost: Command) -> None:
