@@ -1,7 +1,6 @@
 """`LiveCluster` in virtual time: the same faults, checks and verdict, with the application inside the simulation."""
 
 import contextlib
-from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from typing import Any, Self
@@ -12,11 +11,10 @@ from fencepost.harness.application.security import read_users
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.runs.output_lines import write_lines
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.virtual.forks import serving_copy
 from fencepost.harness.virtual.preparation import Prepared
 from fencepost.harness.virtual.server import VirtualServer
 from fencepost.harness.virtual.supervisor import Launcher, Observed, VirtualSupervisor
-from fencepost.harness.wire.execution import WireExecution
-from fencepost.harness.wire.server import WireServer
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import OUTPUT
@@ -78,13 +76,9 @@ class VirtualCluster(LiveCluster):
         contents = spec.contents and replace(spec.contents, salt=self._salt)
         return VirtualServer(replace(spec, topics=tuple(self._prepared.topics) or spec.topics, contents=contents))
 
-    @contextlib.contextmanager
-    def _serving_commands(self) -> Iterator[str]:
+    def _serving_commands(self) -> contextlib.AbstractContextManager[str]:
         """The commands may use any client, in real time. They get a copy of the cluster, so the run stays exact."""
-        copy = WireExecution.replaying(self.server.execution.recording)
-        copy.run_until(self.server.now_us)
-        with WireServer(copy, *self._address) as server:
-            yield server.bootstrap_servers()
+        return serving_copy(self.server.execution, self._address)
 
     def _stop_application(self) -> None:
         super()._stop_application()

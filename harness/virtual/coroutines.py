@@ -10,12 +10,12 @@ import pickle
 import sys
 import threading
 import traceback
-import warnings
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
 from fencepost.harness.virtual.assertions import assertion_after, watch_assertions
+from fencepost.harness.virtual.forks import fork
 from fencepost.harness.virtual.guest import channel, frames, guards, start, unhandled
 from fencepost.harness.virtual.guest.patching import set_attribute
 from fencepost.harness.virtual.guest.scheduler import scheduler
@@ -47,11 +47,7 @@ class Ending(NamedTuple):
 
 def launch_coroutine(application: Application, variables: Mapping[str, str], files: Descriptors) -> Child:
     """A `Launch`. The process sends an `Ending` at its start, at its end, and for each failure between them."""
-    with warnings.catch_warnings():
-        # Python warns of other threads, such as those of pytest-xdist. The child uses nothing that they lock.
-        warnings.simplefilter("ignore", DeprecationWarning)
-        pid = os.fork()
-    if pid == 0:
+    if (pid := fork()) == 0:
         _run(application, variables, files)
     return Child(pid, lambda: os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 
