@@ -10,13 +10,17 @@ from fencepost.harness.terminal.violations import add_details, add_explanation, 
 
 
 class Failure(NamedTuple):
-    """details: as for `add_details`. replay: its command, or None. add_rows: adds how the run was shrunk."""
+    """details: as for `add_details`. replay: its command, or None. add_rows: adds how the run was shrunk.
+
+    faults: how many it was shrunk to, or None.
+    """
 
     violation: Mapping[str, Any]
     details: Sequence[str]
     replay: str | None
     run_directory: str | Path | None
     add_rows: Callable[[Screen], None] = lambda screen: None
+    faults: int | None = None
 
     def add_to(self, screen: Screen) -> None:
         """Add all of it."""

@@ -164,7 +164,8 @@ def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, F
             failure = Failure(
                 summary.shown_violations(data)[0], summary.details(data), data["replay"], one.run_directory
             )
-        failures[rule] = failure._replace(add_rows=partial(_add_reduced, one))
+        faults = len(one.faults) if data is not None else None
+        failures[rule] = failure._replace(add_rows=partial(_add_reduced, one), faults=faults)
     return failures
 
 

@@ -158,8 +158,10 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failur
         seeds = _seeds_words(campaign, outcomes, campaign.failing[rule])
         if place and not screen.verbose:
             rank = ALWAYS if place < output.MAX_SHOWN else IMPORTANT
-            row = screen.heading((f"  {rule}", "bold"), f" in {seeds}", hang=4, rank=rank)
-            screen.heading(f"    {failure.violation['message']}", hang=4, rank=USEFUL + 0.8, below=row)
+            shrunk = "" if failure.faults is None else f", shrunk to {count(failure.faults, 'fault')}"
+            row = screen.heading((f"  {rule}", "bold"), f" in {seeds}{shrunk}", hang=4, rank=rank)
+            message_rank = IMPORTANT + 0.3 if shrunk else USEFUL + 0.8
+            screen.heading(f"    {failure.violation['message']}", hang=4, rank=message_rank, below=row)
             screen.command("replay", failure.replay or replay_of(campaign, first), rank, below=row)
             continue
         failure._replace(replay=failure.replay or replay_of(campaign, first)).add_to(screen)
