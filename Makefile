@@ -8,7 +8,7 @@ SOAK_EXAMPLES ?= 300
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help campaign test test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs lock clean
+.PHONY: help campaign test test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs site pictures lock clean
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds, under a minute)"
@@ -22,13 +22,15 @@ help:
 	@echo "make soak-all   the same with 20000 histories, 2000 seeds and every cluster of advise's tests (hours)"
 	@echo "make bench      measure the cost of runs, and compare the history checker with other checkers"
 	@echo "make docs       write the generated pages of docs/reference"
+	@echo "make site       build the manual as a site in build/site, and check its links"
+	@echo "make pictures   draw the manual's terminal recording and screenshots again (needs Chromium)"
 	@echo "make lock       update the locked dependencies in requirements/"
 	@echo "make clean      remove $(VENV) and all generated output"
 
 campaign: $(VENV)/.installed
 	$(BIN)/fencepost campaign --mode kraft --seeds $(SEEDS)
 
-test: lint
+test: lint site
 	$(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope-reorder -q -rs
 
 conformance: $(VENV)/.installed-dev
@@ -80,6 +82,12 @@ bench: $(VENV)/.installed-dev
 docs: $(VENV)/.installed-dev
 	$(BIN)/python -m docs.generate docs/reference
 
+site: $(VENV)/.installed-site
+	$(BIN)/python -m docs.build_site
+
+pictures: $(VENV)/.installed-dev
+	$(BIN)/python -m docs.take_pictures
+
 clean:
 	rm -rf $(VENV) build dist store .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 
@@ -92,6 +100,7 @@ BUILD_TOOLS = $(BIN)/python -c \
 lock: $(BIN)/uv
 	$(LOCK) --extra dev --extra bench --output-file requirements/development.txt
 	$(BUILD_TOOLS) | $(LOCK) - --constraints requirements/development.txt --output-file requirements/campaign.txt
+	$(LOCK) --extra site --constraints requirements/development.txt --output-file requirements/site.txt
 
 # Not locked, so that it shows what a new release breaks, and whether the lower bounds in pyproject.toml hold.
 test-latest: $(BIN)/uv
@@ -133,3 +142,7 @@ $(VENV)/.installed-dev: requirements/development.txt pyproject.toml setup.py $(N
 	$(PIP) --require-hashes -r $<
 	$(INSTALL)
 	@touch $@ $(VENV)/.installed
+
+$(VENV)/.installed-site: requirements/site.txt | $(BIN)/python
+	$(PIP) --require-hashes -r $<
+	@touch $@

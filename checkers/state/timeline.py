@@ -5,6 +5,14 @@
     timeline.node(2).now.is_down
 
 The checkers fill one while a run goes on. Explanations, outages, reports and `conform` ask one about a whole history.
+
+The queries `node`, `controller`, `replicas`, `logs`, `metadata` and `consumers` each have `.now`, `.at(index)` for the
+state after an event, and `.changes()`. A role is the node's own view, and ends with its process. `faults` and
+`fault_end_us` give the faults, and `last`, `earlier` and `later` find events by class, node and key.
+
+The timeline only indexes events until someone asks. Its logs and metadata are snapshots of the code that fills
+`self.state.ledger` and `self.state.metadata`; a rule that checks every record reads those two, which is faster. To
+track something new, add it to a state in `roles.py`.
 """
 
 from collections.abc import Callable, Sequence

@@ -4,18 +4,46 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from docs.generate import anomalies, bugs, configuration, history_format, models, operations, requests, rules, schedules
+from docs.generate import (
+    advise_rows,
+    anomalies,
+    bugs,
+    cluster_files,
+    command_line,
+    configuration,
+    control_port,
+    formats,
+    history_format,
+    isolation_levels,
+    models,
+    operations,
+    precedence,
+    python_api,
+    requests,
+    rules,
+    scenarios,
+    schedules,
+)
 
 PAGES: dict[str, Callable[[], str]] = {
+    "advise-rows.md": advise_rows.render,
     "anomalies.md": anomalies.render,
     "bugs.md": bugs.render,
+    "cluster-files.md": cluster_files.render,
+    "command-line.md": command_line.render,
     "configuration.md": configuration.render,
+    "control-port.md": control_port.render,
+    "formats.md": formats.render,
     "history-format.md": history_format.render,
+    "isolation-levels.md": isolation_levels.render,
     "models.md": models.render,
     "operations.md": operations.render,
+    "python-api.md": python_api.render,
     "requests.md": requests.render,
     "rules.md": rules.render,
+    "scenarios.md": scenarios.render,
     "schedules.md": schedules.render,
+    "which-value-applies.md": precedence.render,
 }
 
 

@@ -1,13 +1,14 @@
 """Generates `history-format.md`."""
 
+import io
 import re
 from collections.abc import Mapping, Sequence
 from types import NoneType, UnionType
 from typing import Any, Literal, Union, get_args, get_origin, is_typeddict
 
-from docs.generate.markdown import page
+from docs.generate.markdown import names_in_code, page, table
 from fencepost.histories.event import Event
-from fencepost.histories.history import FORMAT
+from fencepost.histories.history import FORMAT, write_history
 from fencepost.histories.vocabulary import (
     APPLICATION_OPERATIONS,
     ENSEMBLE_OPERATIONS,
@@ -20,6 +21,7 @@ from fencepost.histories.vocabulary import (
 )
 from fencepost.histories.vocabulary.declaration import Declared, Field
 
+_JSON_TYPES = {NoneType: "null", Any: "any", int: "integer", str: "string", bool: "boolean"}
 _HEADER = """\
 - `format`; `mode`, `seed`, `profile` as in the spec.
 - `controllers`, `brokers`, `voters`, `clients`, `zookeepers`: node ids.
@@ -61,59 +63,82 @@ def render() -> str:
         "## Events",
         "The first four fields are required. Numbers are integers.",
         "\n".join(f"- `{name}`: {text}" for name, text in re.findall(r"(?m)^ *(\w+): (.*)", Event.__doc__ or "")),
-        "`info` means an indeterminate result; that process id is never used again. Below, brackets after a name say "
-        "what its `key` is. Braces list the fields of `value`, and parentheses those of `epochs`. `?` marks a field "
-        "that may be absent. A field without a type is an integer, `[a]` is a list, and `a→b` is an object that maps a "
-        "to b.",
+        "An `info` is an indeterminate result, and its process id is never used again. Here a client writes a "
+        "record, its leader is killed, and another broker takes over:",
+        _example(),
+        "The tables below list the fields of each event's `value`, and as `epochs.NAME` those of its `epochs`.",
         "## Operations",
         "`records` lists record ids. In a client's answers, `node` is the broker and `offset` its metadata offset.",
-        _bullets(OPERATIONS),
+        _entries(OPERATIONS),
+        "## Operations on ZooKeeper",
         _describe(ZnodeOperation),
-        _bullets(ENSEMBLE_OPERATIONS, ZnodeOperation),
+        _entries(ENSEMBLE_OPERATIONS, ZnodeOperation),
+        "## Requests of applications",
         _describe(AppRequest),
-        _bullets(APPLICATION_OPERATIONS, AppRequest),
+        _entries(APPLICATION_OPERATIONS, AppRequest),
         "## Faults",
         _describe(Injected),
-        "These names mark phases:",
-        _bullets(MARKS),
+        "## Phases",
+        "These events have the type `fault` too.",
+        _entries(MARKS),
         "## Observations",
         "End offsets are exclusive; after a truncation `end_offset` is the new end. A partition is named "
         "`topic-index`, and `topic_id` distinguishes topics of the same name. A zxid is `epoch << 32 | counter`. "
         "`error` is set if a request was refused.",
-        *(f"### {title}\n\n{_bullets(section)}" for title, section in SECTIONS.items()),
+        *(f"### {title}\n\n{_entries(section)}" for title, section in SECTIONS.items()),
     )
 
 
-def _bullets(events: Mapping[str, type[Declared]], common: type[Declared] = Declared) -> str:
-    return "\n".join(f"- `{f}`{one.KEY and f' [{one.KEY}]'}: {_describe(one, common)}" for f, one in events.items())
+def _example() -> str:
+    """Return some events as the writer of histories writes them."""
+    write = {"acks": -1, "idempotent": False, "records": ["p0-0"]}
+    kill = {"duration_us": 4_000_000, "fault": 0, "nodes": [2]}
+    log = {"end_offset": 1, "epoch_start_offset": 1, "high_watermark": 1, "isr": [3, 1], "min_isr": 2}
+    log |= {"replicas": [2, 3, 1], "topic_id": "orders@b13d55e97cac288d"}
+    epochs = {"leader_epoch": 1, "partition_epoch": 1}
+    events = [
+        Event(0, 4_500_000, "invoke", "produce", process=0, key="orders-0", value=write),
+        Event(1, 4_513_316, "ok", "produce", process=0, key="orders-0", value={**write, "base_offset": 0}),
+        Event(2, 5_000_968, "fault", "kill", node=2, value=kill),
+        Event(3, 5_993_289, "observe", "leader-start", node=3, key="orders-0", value=log, epochs=epochs),
+    ]
+    file = io.StringIO()
+    write_history(file, {}, events)
+    return "\n".join(["```json", *file.getvalue().splitlines()[1:-1], "```"])
+
+
+def _entries(events: Mapping[str, type[Declared]], common: type[Declared] = Declared) -> str:
+    return "\n\n".join(f"**`{f}`**: {_describe(one, common)}" for f, one in events.items())
 
 
 def _describe(event: type[Declared], common: type[Declared] = Declared) -> str:
-    """Return the event's docstring, with the fields that `common` does not have after its first paragraph."""
-    fields = [field for attribute, field in event.FIELDS.items() if attribute not in common.FIELDS]
-    value = ", ".join(_field(field) for field in fields if not field.is_epoch)
-    epochs = ", ".join(_field(field) for field in fields if field.is_epoch)
-    details = (event.__doc__ or "").partition("\n\n")[2].split()
-    return " ".join(filter(None, (event.meaning(), value and f"{{{value}}}", epochs and f"({epochs})", *details)))
+    """Return the event's docstring and key, and a table of the fields that `common` does not have."""
+    text = " ".join((event.__doc__ or "").split()) + (f" Key: {event.KEY}." if event.KEY else "")
+    rows = [_row(field) for attribute, field in event.FIELDS.items() if attribute not in common.FIELDS]
+    return f"{text}\n\n{table(('Field', 'Type', 'Present'), rows)}" if rows else text
 
 
-def _field(field: Field) -> str:
-    kind = "int" if field.is_epoch else _type(field.type)
-    if field.is_optional:
-        kind = kind.removesuffix("/null")
-    return field.name + "?" * field.is_optional + ("" if kind == "int" else f": {kind}")
+def _row(field: Field) -> tuple[str, str, str]:
+    kind = "integer" if field.is_epoch else _type(field.type)
+    return (
+        f"`{'epochs.' * field.is_epoch}{field.name}`",
+        kind.removesuffix(" or null") if field.is_optional else kind,
+        "sometimes" if field.is_optional else "always",
+    )
 
 
 def _type(annotation: Any) -> str:
     origin, parts = get_origin(annotation), get_args(annotation)
     if is_typeddict(annotation):
-        return f"{{{', '.join(annotation.__annotations__)}}}"
+        return f"object with {names_in_code(annotation.__annotations__)}"
     if origin is Literal:
-        return "/".join(parts)
+        return " or ".join(f"`{part}`" for part in parts)
     if origin in (Union, UnionType):
-        return "/".join(map(_type, parts))
+        return " or ".join(map(_type, parts))
+    if origin is tuple and ... not in parts:
+        return f"\\[{', '.join(map(_type, parts))}\\]"
     if origin in (Sequence, tuple):
-        return f"[{','.join(map(_type, parts))}]"
+        return f"list of {_type(parts[0])}"
     if origin in (Mapping, dict):
-        return "object" if parts[1] is Any else "→".join(map(_type, parts))
-    return {NoneType: "null", Any: "any"}.get(annotation) or annotation.__name__
+        return "object" if parts[1] is Any else f"map to {_type(parts[1])}"
+    return _JSON_TYPES.get(annotation) or annotation.__name__

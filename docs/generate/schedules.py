@@ -31,7 +31,7 @@ Any fault can have these fields. Other fields are refused unless its kind takes 
 - `at_point`: a [failpoint](#failpoints), instead of `at_us`.
 - `duration_us`: the fault is undone after this time, or at the heal, when all faults end.
 - `until`: a point that ends the fault earlier. If it never occurs, the fault lasts its whole duration, and the verdict
-  has a note. The rules with a time limit always assume the whole duration.
+  has a note. Rules with a time limit count from the real end.
 - `target`: see [Targets](#targets).
 - `name`: a unique name, by which later faults refer to the node that this one hit.
 - `asked`: inject the fault even if it destroys the last copy of committed data; otherwise it is skipped then. The
@@ -79,8 +79,8 @@ Committed metadata survives only while a majority of the quorum keeps its disks.
 while an in-sync replica keeps its log. `--faults beyond` generates faults that break such assumptions:"""
 
 _AFTER_BEYOND = """\
-From then on, violations of rules that depend on what was destroyed are
-[expected losses](rules.md#expected-losses):
+Until all servers have recovered, or to the end if committed metadata is gone, violations of rules that depend on what
+was destroyed are [expected losses](rules.md#expected-losses):
 
 - If synced metadata is lost, only the rules marked *local* still apply. For example, a node votes once per epoch,
   rejects old epochs, acknowledges only committed writes, and stops rather than truncate committed data.

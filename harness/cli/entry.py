@@ -41,7 +41,7 @@ class _Goal(NamedTuple):
     examples: tuple[str, ...]
 
 
-_GOALS = (
+GOALS = (
     _Goal(
         "Test my application or client",
         (exec_command, client, cluster),
@@ -65,7 +65,7 @@ class _ByGoal(click.Group):
         return list(self.commands)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for goal in _GOALS:
+        for goal in GOALS:
             with formatter.section(goal.title):
                 rows = [(f"{one.name:<8}", one.get_short_help_str(formatter.width)) for one in goal.commands]
                 formatter.write_dl(rows)
@@ -109,7 +109,7 @@ def cli(context: click.Context) -> None:
         click.echo(context.get_help())
 
 
-for goal in _GOALS:
+for goal in GOALS:
     for command in goal.commands:
         cli.add_command(command)
 real.add_command(kafka)

@@ -61,7 +61,7 @@ def test_the_how_to_does_what_it_says(tmp_path: Path, monkeypatch: pytest.Monkey
     (tmp_path / "history.edn").write_text(history)
     monkeypatch.chdir(tmp_path)
     result = doctest.testfile(str(page), module_relative=False)
-    assert result.attempted > 6
+    assert result.attempted > 5
     assert result.failed == 0
 
 

@@ -33,7 +33,7 @@ RW_REGISTER = AnomalyModel(
         "transaction_order": "the numeric field of `ok` completions that gives the commit order, such as `commit-ts`",
         "implied_keys": "assume the `_keys` options that the isolation levels imply (the command line's default)",
         "initial": "the value of every key before its first write (default: null)",
-        "all_anomalies": "also in a [long history](isolation-levels.md#long-histories), list the anomalies that the "
+        "all_anomalies": "also in a history of over 20,000 transactions, list the anomalies that the "
         "verdict does not depend on",
     },
     REGISTER_KINDS,

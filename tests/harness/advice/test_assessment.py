@@ -106,7 +106,7 @@ def test_maintenance_also_stops_followers_that_only_the_offsets_topic_has() -> N
 
 
 def test_every_row_is_documented() -> None:
-    page = (ROOT / "docs/how-to/can-my-cluster-lose-data.md").read_text()
+    page = (ROOT / "docs/reference/advise-rows.md").read_text()
     assert [name for name in ROWS if f"`{name}`" not in page] == []
 
 

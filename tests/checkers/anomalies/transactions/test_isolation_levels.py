@@ -267,11 +267,7 @@ def test_causal_is_an_isolation_level_and_other_models_allow_nothing() -> None:
 def test_the_page_lists_every_level_under_how_it_is_decided() -> None:
     page = (ROOT / "docs" / "reference" / "isolation-levels.md").read_text(encoding="utf-8")
     listed = {
-        heading: {
-            level
-            for item in re.findall(r"^- (.*?)(?::|$)", page.split(f"## {heading}\n")[1].split("\n#")[0], re.M)
-            for level in re.findall(r"`(.+?)`", item)
-        }
+        heading: set(re.findall(r"^\| `(.+?)`", page.split(f"## {heading}\n")[1].split("\n#")[0], re.M))
         for heading in ("Weak levels", "Exact", "Other levels")
     }
     complete = {

@@ -1,0 +1,127 @@
+"""`python -m docs.transcripts PAGE...` follows pages as a reader would, and renews the output that they show.
+
+It goes through the fenced blocks of a page, in a new folder that has a copy of `examples/`:
+
+- In a `console` block, each line with `$` is run, and must print what is below it. `...` stands for an omission, and
+  white space does not matter. The exit code must fit the verdict that is shown.
+- If the text before a block ends with a file's name and a colon, the block is that file. A `diff` block changes it.
+- Other blocks are not run.
+
+The tests call `follow`. The command also rewrites the page: it fills in an empty output, and renews one in which only
+numbers have changed. Other differences are printed.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).parents[1]
+_BLOCK = re.compile(r"(?:`([\w./-]+\.\w+)`:\n\n)?^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+_STEP = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
+_NUMBER = r"\d+(?:[.,:]\d+)*"
+#: The numbers of these commands depend on real time, or on which seed a search finds.
+_VARIES = re.compile(r"\b(?:exec|client|real|campaign|shrink|hunt|pytest|sh)\b")
+_EXIT_CODES = {"VALID": 0, "INVALID": 1, "UNKNOWN": 2}
+
+#: Runs a command line in a folder, and returns its exit code and output.
+Shell = Callable[[str, Path], tuple[int, str]]
+
+
+class Step(NamedTuple):
+    """A command of a page that has been run. span: where the page has `shown`."""
+
+    command: str
+    shown: str
+    span: tuple[int, int]
+    code: int
+    output: str
+
+    @property
+    def is_as_shown(self) -> bool:
+        verdict = self.shown.partition("\n")[0].partition(" ")[0]
+        fits = self.code == _EXIT_CODES[verdict] if verdict in _EXIT_CODES else self.code in _EXIT_CODES.values()
+        renewed = with_numbers_of(self.output, self.shown)
+        return fits and renewed is not None and (renewed == self.shown or bool(_VARIES.search(self.command)))
+
+    def report(self) -> str:
+        return (
+            f"$ {self.command}\nThe page shows:\n{self.shown}\nIt printed, with exit code {self.code}:\n{self.output}"
+        )
+
+
+def with_numbers_of(output: str, shown: str) -> str | None:
+    """Return the shown text with the numbers of the output, or None if its words are not those of the output."""
+    pattern = ""
+    for token in re.findall(rf"\.\.\.|{_NUMBER}|\S", shown):
+        pattern += r"\s*" + (".*?" if token == "..." else f"({_NUMBER})" if token[0].isdigit() else re.escape(token))
+    found = re.fullmatch(rf"{pattern}\s*", output, re.DOTALL)
+    if found is None:
+        return None
+    numbers = iter(found.groups())
+    return re.sub(_NUMBER, lambda _: next(numbers), shown)
+
+
+def in_shell(command: str, folder: Path) -> tuple[int, str]:
+    """Run a command line as on a terminal of 80 columns. Standard error counts only if nothing else is printed."""
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    variables = {**os.environ, "PATH": path, "COLUMNS": "80", "PYTHONHASHSEED": "0"}
+    done = subprocess.run(
+        command, shell=True, cwd=folder, env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True
+    )
+    return done.returncode, done.stdout or done.stderr
+
+
+def follow(page: Path, folder: Path, shell: Shell = in_shell) -> Iterator[Step]:
+    """Write the files of a page into the folder, and yield each command after it has run."""
+    text = page.read_text(encoding="utf-8")
+    if "examples/" in text:
+        shutil.copytree(ROOT / "examples", folder / "examples", ignore=shutil.ignore_patterns("node_modules", "bin"))
+    top = folder
+    for block in _BLOCK.finditer(text):
+        name, language, content = block.groups()
+        if language == "console":
+            for step in _STEP.finditer(text, *block.span(3)):
+                if step[1].startswith("cd "):
+                    folder = top / step[1][3:] if step[1].startswith("cd examples/") else folder / step[1][3:]
+                else:
+                    yield Step(step[1], step[2], step.span(2), *shell(step[1], folder))
+        elif name and language == "diff":
+            (folder / name).write_text(_patched((folder / name).read_text(), content))
+        elif name:
+            (folder / name).write_text(content)
+
+
+def _patched(source: str, diff: str) -> str:
+    """Apply a diff without line numbers. `@@` separates its changes. Raises ValueError if one does not apply."""
+    for change in diff.split("@@\n"):
+        old, new = ("".join(line[1:] or "\n" for line in change.splitlines(True) if line[0] != other) for other in "+-")
+        if source.count(old) != 1:
+            raise ValueError(f"the file must have this exactly once:\n{old}")
+        source = source.replace(old, new)
+    return source
+
+
+def renew(page: Path) -> bool:
+    """Rewrite the outputs of a page, and return whether all could be renewed."""
+    text, is_renewed = page.read_text(encoding="utf-8"), True
+    with tempfile.TemporaryDirectory() as folder:
+        steps = list(follow(page, Path(folder)))
+    for step in reversed(steps):
+        new = (with_numbers_of(step.output, step.shown) if step.shown else step.output) or step.shown
+        if not step._replace(shown=new).is_as_shown:
+            print(f"{page}: {step.report()}")
+            is_renewed = False
+        text = text[: step.span[0]] + new + text[step.span[1] :]
+    page.write_text(text, encoding="utf-8")
+    return is_renewed
+
+
+if __name__ == "__main__":
+    failed = [name for name in sys.argv[1:] if not renew(Path(name))]
+    sys.exit(bool(failed))

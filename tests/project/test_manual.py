@@ -1,0 +1,76 @@
+"""The manual as a whole: its size, its navigation, and the tools that test and draw it."""
+
+import re
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from locations import ROOT
+
+from docs import build_site
+from docs.generate.markdown import NOTE, from_docstring
+from docs.recording import svg_of
+from docs.transcripts import Step, follow, renew
+
+PAGES = sorted((ROOT / "docs").rglob("*.md"))
+
+
+def test_hand_written_pages_stay_within_their_limit() -> None:
+    texts = [page.read_text(encoding="utf-8") for page in (ROOT / "README.md", ROOT / "CONTRIBUTING.md", *PAGES)]
+    assert sum(len(text.split()) for text in texts if NOTE not in text) <= 36_000
+
+
+def test_the_first_page_lists_every_page_once() -> None:
+    first, *sections = build_site.navigation()
+    pages = [page for section in sections for listed in section.values() for page in listed]
+    listed = [path for page in (first, *pages) for path in page.values()]
+    assert sorted(path for path in listed if not path.startswith("repository/")) == sorted(
+        build_site.place_of(page).as_posix() for page in PAGES
+    )
+
+
+def test_every_command_of_a_page_shows_its_output() -> None:
+    for page in (ROOT / "README.md", *PAGES):
+        silent = re.findall(r"^\$ (?!cd )((?:.*\\\n)*.*[^\\\n])\n(?=\$ |```)", page.read_text(encoding="utf-8"), re.M)
+        assert silent == [], page
+
+
+@pytest.mark.parametrize(
+    ("command", "shown", "code", "is_as_shown"),
+    [
+        ("fencepost run", "INVALID  Rule\n  at 1.5 s, 3 records\n", 1, True),
+        ("fencepost run", "INVALID ... 3 records\n", 1, True),
+        ("fencepost run", "INVALID ...\n", 0, False),
+        ("fencepost run", "VALID ...\n", 0, False),
+        ("fencepost run", "INVALID  Rule\n", 1, False),
+        ("fencepost run", "INVALID ... 4 records\n", 1, False),
+        ("fencepost exec", "INVALID ... 4 records\n", 1, True),
+        ("fencepost exec", "INVALID ... 3 writes\n", 1, False),
+        ("fencepost run", "...\n", 254, False),
+    ],
+)
+def test_what_counts_as_the_shown_output(command: str, shown: str, code: int, is_as_shown: bool) -> None:
+    assert Step(command, shown, (0, 0), code, "INVALID  Rule at 1.5 s,\n3 records\n").is_as_shown == is_as_shown
+
+
+def test_a_page_writes_and_changes_files_and_gets_its_output(tmp_path: Path) -> None:
+    page = tmp_path / "page.md"
+    files = "Save `a.txt`:\n\n```text\none\n2\n```\n\nIn `a.txt`:\n\n```diff\n one\n-2\n+3\n```\n\n"
+    page.write_text(files + "```console\n$ cat a.txt\n$ cat a.txt\n... 7\n```\n")
+    assert [step.is_as_shown for step in follow(page, tmp_path)] == [False, False]
+    assert renew(page)
+    assert page.read_text() == files + "```console\n$ cat a.txt\none\n3\n$ cat a.txt\n... 3\n```\n"
+    page.write_text(files + "```console\n$ cat a.txt\nother words\n```\n")
+    assert not renew(page)
+
+
+def test_the_recording_keeps_text_and_colours() -> None:
+    picture = ElementTree.fromstring(svg_of([("echo '<a>'", "\x1b[31mINVALID\x1b[0m  a & b\n")]))
+    lines = picture.findall("{*}text")
+    assert ["".join(line.itertext()) for line in lines] == ["$ echo '<a>'", "INVALID  a & b", ""]
+    assert ["fill" in span.attrib for span in lines[1]] == [True, False]
+
+
+def test_the_arguments_of_a_docstring_become_a_list() -> None:
+    docstring = "Run.\n\n    seed: a number. a, b: two\n    names.\n    Raises InputError.\n    "
+    assert from_docstring(docstring) == "Run.\n\n- `seed`: a number.\n- `a`, `b`: two\nnames.\n\nRaises InputError."

@@ -1,0 +1,40 @@
+"""Every `console` block of the manual prints what its page shows. `python -m docs.transcripts PAGE` renews a page."""
+
+import shlex
+from pathlib import Path
+
+import pytest
+from command_line import in_process
+from locations import ROOT
+
+from docs.transcripts import follow, in_shell
+
+#: These pages have only quick commands of Fencepost, which run in the test's process.
+QUICK = ("README", "check-your-own-history", "find-anomalies", "read-a-failure", "write-a-schedule")
+NEED_A_JVM = ("real-clusters", "test-zookeeper")
+PAGES = [
+    pytest.param(
+        page,
+        id=page.stem,
+        marks=[] if page.stem in QUICK else [pytest.mark.conformance if page.stem in NEED_A_JVM else pytest.mark.soak],
+    )
+    for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
+    if "```console" in page.read_text(encoding="utf-8")
+]
+
+
+@pytest.mark.explains
+@pytest.mark.parametrize("page", PAGES)
+def test_a_page_shows_what_its_commands_print(
+    page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def in_this_process(line: str, folder: Path) -> tuple[int, str]:
+        monkeypatch.chdir(folder)
+        monkeypatch.setenv("COLUMNS", "80")
+        code, output, _ = in_process(monkeypatch, capsys)(*shlex.split(line)[1:])
+        return code, output
+
+    steps = list(follow(page, tmp_path, in_this_process if page.stem in QUICK else in_shell))
+    assert steps
+    if wrong := [step.report() for step in steps if not step.is_as_shown]:
+        pytest.fail("\n".join(wrong), pytrace=False)
