@@ -201,6 +201,9 @@ class ClientLibrary(BaseChecker):
             return
         served = f". Every partition had a leader and enough replicas from {seconds(period.start_us)} on"
         others = [one.index for one in (period.outage, error) if one is not None]
+        # A call that hangs is often the cause, but has begun a little after the wait for its result.
+        call = None if stall.instance else next((one for one in standing.waits if one.instance), None)
+        what += "" if call is None else f"; {call.what}"
         self.report(rule, what + served + said, stall.event, others, key=stall.key or standing.role)
 
 

@@ -95,6 +95,11 @@ VIOLATIONS = [
     (consumer().call("close").fault().wait(LATE_S), ["ConsumerRecovers"], "close was called"),
     (consumer().call("run", True).stay_down().consume_new(partitions=0).wait(LATE_S), ["ConsumerFailsOver"], "fed-0"),
     (DriverRun("pipeline").fault().consume_new("input", 2).poll(LATE_S), ["PipelineRecovers"], "records of input-2"),
+    (
+        DriverRun("pipeline").fault().consume_new("input", 2).wait(3).call("commit").wait(LIMIT_S - 2),
+        ["PipelineRecovers"],
+        "; commit was called",
+    ),
     (pipeline().copy("a", "t").stay_down().call("commit").wait(LATE_S), ["PipelineFailsOver"], "did not return"),
 ]
 
