@@ -43,6 +43,12 @@ def test_a_clean_campaign_is_valid(config):
     assert list(campaign.expected_losses) == ["last-replica-standing"]
 
 
+def test_a_campaign_totals_the_checks_that_its_seeds_left_out(config):
+    row = {"rule": "TxnEventuallyEnds", "reason": "postponed-by-fault"}
+    campaign = Campaign(config, [SeedOutcome(seed, "valid", unchecked=[{**row, "count": seed}]) for seed in (2, 3)])
+    assert campaign.unchecked == [{**row, "count": 5}]
+
+
 def test_the_number_of_workers_changes_nothing(config):
     digests = {run_campaign(replace(config, jobs=jobs), quiet).digest for jobs in (1, 3)}
     assert len(digests) == 1
