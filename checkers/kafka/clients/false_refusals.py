@@ -15,8 +15,11 @@ continues.
   deposed controller may not know a topic, so an unknown one must have been created before any fault on a server.)
 - A reassignment is refused because none is in progress, but it does not ask to cancel one.
 - A consumer's leave is malformed, although the same client was able to join.
+- A change is invalid, but it removes a setting, sets a quota or a user's credential to a whole number above 0, or adds
+  an ACL for a named topic, group or transactional id.
 """
 
+import re
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
@@ -25,7 +28,7 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
 FALSE_REFUSAL = Rule(
     "NoFalseRefusal",
@@ -80,6 +83,12 @@ class FalseRefusals(BaseChecker):
                 "refused with INVALID_REQUEST, although its client had been able to join",
                 event,
             )
+
+    @handles(FAIL)
+    def _on_refused_change(self, event: ev.AlterConfig | ev.AlterClient | ev.CreateAcl) -> None:
+        if event.error in ("INVALID_REQUEST", "INVALID_CONFIG") and _is_surely_valid(event):
+            message = f"A client's {event.f} {event.key} was refused with {event.error}, although it was valid"
+            self.report(FALSE_REFUSAL, message, event)
 
     @handles()
     def _on_move(self, event: ev.ElectLeader | ev.Reassign) -> None:
@@ -194,3 +203,15 @@ class FalseRefusals(BaseChecker):
             return "although no write to that partition had failed or was lost since the client's last one"
         self.skip(FALSE_REFUSAL, LOST_WITH_LOG)
         return None
+
+
+def _is_surely_valid(change: ev.AlterConfig | ev.AlterClient | ev.CreateAcl) -> bool:
+    """Whether the change is valid for any setting. The name of a quota in a history is a known one."""
+    if isinstance(change, ev.AlterConfig):
+        return change.value_ is None
+    kind, _, name = change.key.partition(":")
+    if isinstance(change, ev.CreateAcl):
+        return kind != "cluster" and name != ""
+    if change.name.startswith("SCRAM") and not (kind == "user" and name):
+        return False
+    return change.value_ is None or re.fullmatch("[1-9][0-9]{0,17}", str(change.value_)) is not None

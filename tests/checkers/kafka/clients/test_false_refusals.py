@@ -116,3 +116,26 @@ def test_a_controller_knows_a_partition_from_before_the_faults(key: str, paused:
     history.add(INVOKE, "reassign", process=0, key=key, value={"replicas": [1]})
     history.add(INFO, "reassign", process=0, key=key, error=UNKNOWN)
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
+
+
+ACL = {"principal": "User:*", "operation": "READ", "permission": "ALLOW"}
+
+
+@pytest.mark.parametrize(
+    ("f", "key", "change", "is_false"),
+    [
+        ("alter-config", TOPIC, {"name": "retention.ms", "value": None}, True),
+        ("alter-config", TOPIC, {"name": "retention.ms", "value": "soon"}, False),
+        ("alter-client", "client:", {"name": "producer_byte_rate", "value": "1000"}, True),
+        ("alter-client", "client:", {"name": "producer_byte_rate", "value": "0"}, False),
+        ("alter-client", "user:a", {"name": "SCRAM-SHA-256", "value": None}, True),
+        ("alter-client", "client:a", {"name": "SCRAM-SHA-256", "value": None}, False),
+        ("create-acl", "group:g", ACL, True),
+        ("create-acl", "cluster:other", ACL, False),
+    ],
+)
+def test_a_valid_change_is_not_refused_as_invalid(f: str, key: str, change: dict, is_false: bool) -> None:
+    history = PartitionHistory()
+    history.add(INVOKE, f, process=0, key=key, value=change)
+    history.add(FAIL, f, process=0, key=key, value=change, error="INVALID_REQUEST")
+    assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
