@@ -1,6 +1,7 @@
 """What an install must give: the package's names, its typing marker, one version, walls and generated pages."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -56,6 +57,11 @@ def test_the_version_says_whether_the_engine_in_c_is_installed(monkeypatch, exte
     monkeypatch.setattr(compiled, "_search", extension)
     monkeypatch.setenv("FENCEPOST_PURE", pure)
     assert CliRunner().invoke(cli, ["--version"]).output.splitlines()[1] == f"linearizability engine in C: {state}"
+
+
+def test_the_changelog_begins_with_this_version():
+    sections = re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text(encoding="utf-8"), re.MULTILINE)
+    assert next(name for name in sections if name != "Unreleased") == fencepost.__version__
 
 
 def test_what_tries_a_running_cluster_can_be_imported_without_linux():
