@@ -17,7 +17,7 @@ RECORDED = (
     'fencepost exec --topic orders:2 --setup "python orders.py" \\\n'
     "    --pipeline orders:invoices --schedule crash-after-commit \\\n"
     "    -- python careless.py",
-    "echo 'back fault' | fencepost debug",
+    "echo 'back kill' | fencepost debug",
 )
 #: Screenshot -> the command whose report it shows, or the page whose first failure it shows; and its height in pixels.
 REPORTS: dict[str, tuple[str | Path, int]] = {
@@ -33,8 +33,8 @@ def record(folder: Path, picture: Path) -> None:
     """Run the commands with colours, and draw them."""
     shutil.copytree(ROOT / "examples" / "pipeline", folder, dirs_exist_ok=True)
     steps = [(command, in_shell(f"export FORCE_COLOR=1; {command}", folder)[1]) for command in RECORDED]
-    if "INVALID" not in steps[0][1]:
-        sys.exit(f"the recorded run did not fail, perhaps because the machine is busy:\n{steps[0][1]}")
+    if "INVALID" not in steps[0][1] or "(kill)" not in steps[1][1]:
+        sys.exit("the recording lacks the failure or the crash; is the machine busy?\n" + "".join(dict(steps).values()))
     picture.write_text(svg_of(steps), encoding="utf-8")
 
 

@@ -10,6 +10,7 @@ from locations import ROOT
 from docs import build_site
 from docs.generate.markdown import NOTE, from_docstring
 from docs.recording import svg_of
+from docs.take_pictures import RECORDED, RECORDING
 from docs.transcripts import Step, follow, renew
 
 PAGES = sorted((ROOT / "docs").rglob("*.md"))
@@ -69,6 +70,13 @@ def test_the_recording_keeps_text_and_colours() -> None:
     lines = picture.findall("{*}text")
     assert ["".join(line.itertext()) for line in lines] == ["$ echo '<a>'", "INVALID  a & b", ""]
     assert ["fill" in span.attrib for span in lines[1]] == [True, False]
+
+
+def test_the_readme_shows_the_command_that_was_recorded() -> None:
+    assert RECORDED[0] in (ROOT / "README.md").read_text(encoding="utf-8")
+    picture = ElementTree.parse(ROOT / "docs" / "pictures" / RECORDING)
+    text = "\n".join("".join(line.itertext()) for line in picture.findall("{*}text"))
+    assert [command for command in RECORDED if command not in text] == []
 
 
 def test_the_arguments_of_a_docstring_become_a_list() -> None:

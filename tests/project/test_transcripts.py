@@ -12,20 +12,15 @@ from docs.transcripts import follow, in_shell
 
 #: These pages have only quick commands of Fencepost, which run in the test's process.
 QUICK = ("README", "check-your-own-history", "find-anomalies", "read-a-failure", "write-a-schedule")
-NEED_A_JVM = ("real-clusters", "test-zookeeper")
 SHOWING = [
     page
     for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
     if "```console" in page.read_text(encoding="utf-8")
 ]
-SLOW = [page for page in SHOWING if page.stem not in (*QUICK, *NEED_A_JVM) and page.parent.name != "tutorial"]
+SLOW = [page for page in SHOWING if page.stem not in QUICK and page.parent.name != "tutorial"]
 #: `make soak` follows the tutorials and a few other slow pages, and `make soak-all` all of them.
 PAGES = [
-    pytest.param(
-        page,
-        id=page.stem,
-        marks=[] if page.stem in QUICK else [pytest.mark.conformance if page.stem in NEED_A_JVM else pytest.mark.soak],
-    )
+    pytest.param(page, id=page.stem, marks=[] if page.stem in QUICK else [pytest.mark.soak])
     for page in SHOWING
     if page not in SLOW or page in spread(3, SLOW)
 ]
