@@ -9,7 +9,7 @@ from fencepost.harness.analysis.causes.exchanges import Exchanges
 from fencepost.harness.analysis.causes.messages import error_of, is_late, is_steady, name_of, words_of
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message
-from fencepost.harness.analysis.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
+from fencepost.harness.analysis.past import CONTRARY, EXCHANGES, UNUSUAL, Past, Remark, fields_of, records_of
 from fencepost.harness.analysis.sentences import event_sentence, records_words, without_topic_ids
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rounded_duration, seconds
@@ -108,6 +108,8 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
 
 def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
     """Return whether another candidate says the same better: an event for its message, or the reverse for ZooKeeper."""
+    if candidate.event is not None and candidate.event.f in EXCHANGES:
+        return any(one.event is not None and one.event.f not in EXCHANGES and one.event.error for one in others)
     if candidate.event is not None:
         return candidate.event.f in ("zk-answered", "control-request") and any(one.is_sent for one in others)
     events = [one for one in others if one.event is not None and one.event.f != "zk-answered"]

@@ -242,7 +242,8 @@ def metadata_write(past: Past, event: ev.MetadataWrite, partitions: Collection[s
             if stop is not None and stop.how != "shutdown":
                 where = "in the ISR" if broker in after.isr else "an eligible leader replica"
                 stopped = f"{past.names(broker)} had stopped uncleanly {at(stop)} ({stop.how})"
-                yield Remark(CONTRARY - 1, f"{stopped}, and stayed {where} of {partition}")
+                weight = UNUSUAL if list(after.isr) == [broker] else CONTRARY - 1  # the last member may stay
+                yield Remark(weight, f"{stopped}, and stayed {where} of {partition}")
         if before.eligible_leader_replicas and not after.eligible_leader_replicas and not after.isr:
             left = f"this left {partition} with no ISR and no eligible leader replica"
             yield Remark(CONTRARY, f"{left}; {list(before.eligible_leader_replicas)} had been eligible")
