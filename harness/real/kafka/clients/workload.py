@@ -44,15 +44,15 @@ def for_real_clients(workload: Operations, clients: int, times: Phases) -> Opera
     """Adapt the generated operations to real clients.
 
     A produce sends one record, so that its offset identifies the record. The final writes and reads are retried until
-    they are answered (`insist`). A client that has fallen behind skips other operations. At the end, settings and
-    topics are read back.
+    they are answered (`insist`). A client that has fallen behind skips load, but no test of a service. At the end,
+    settings and topics are read back.
     """
     done: Operations = []
     for operation in workload:
         one = {**operation, "count": 1} if operation["f"] == "produce" else dict(operation)
         if _closes(operation, times):
             one["insist"] = True
-        elif operation["at_us"] < times.final_us and not operation.get("retry"):
+        elif operation["at_us"] < times.final_us and not (operation.get("retry") or _tests_service(operation)):
             one["latest_us"] = operation["at_us"] + _BEHIND_US
         done.append(one)
     reads: Operations = [{"f": "describe-topics"}, *({"f": "describe-config", "key": topic} for topic in TOPICS)]
@@ -74,12 +74,16 @@ def without_conflicting_admin(workload: Operations, faults: Iterable[Mapping[str
     ]
 
 
+def _tests_service(operation: Mapping[str, Any]) -> bool:
+    return operation.get("quiet") == "service"
+
+
 def _closes(operation: Mapping[str, Any], times: Phases) -> bool:
-    """Return whether the operation tests a service after the faults."""
+    """Return whether the operation must succeed before the run ends."""
     f = operation["f"]
     return (
         f == "final-offsets"
-        or (f == "produce" and operation.get("quiet") == "service")
+        or (f == "produce" and _tests_service(operation))
         or (f == "final-read" and operation["topic"] in TOPICS)
         or (f == "subscribe" and operation["at_us"] >= times.heal_us)
     )

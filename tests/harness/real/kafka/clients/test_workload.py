@@ -8,10 +8,13 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 
 
-def test_a_write_and_a_read_of_every_partition_are_retried_after_the_faults() -> None:
+def test_after_the_faults_writes_and_reads_are_retried_and_no_service_is_skipped() -> None:
     shape, times = Shape(), Phases(100_000, 200_000, 300_000, 300_000)
     generated = generate_workload(Stream(1, "workload"), shape, KafkaConfig(), ClientConfig(), times, {})
-    retried = [one for one in for_real_clients(generated, shape.clients, times) if one.get("insist")]
+    adapted = for_real_clients(generated, shape.clients, times)
+    assert {"poll", "commit-offsets"} < {one["f"] for one in adapted if one.get("quiet") == "service"}
+    assert [one for one in adapted if one.get("quiet") == "service" and "latest_us" in one] == []
+    retried = [one for one in adapted if one.get("insist")]
     for f in ("produce", "final-read"):
         places = [(one["topic"], one["partition"]) for one in retried if one["f"] == f]
         assert places == list(map(tuple, partitions_of(TOPICS)))
