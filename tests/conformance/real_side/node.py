@@ -1,12 +1,13 @@
 """Real Kafka nodes on loopback. Their processes always end with the test."""
 
+import random
 import shutil
 import socket
 import subprocess
 import uuid
 from base64 import urlsafe_b64encode
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from fencepost.harness.real.java.distributions import java_command, kafka_artifacts, locked
@@ -18,14 +19,17 @@ VERSIONS = ("4.0.0", "4.4.0")
 FORMAT = dict.fromkeys(("4.1.0", "4.4.0"), ("--feature", "eligible.leader.replicas.version=0"))
 #: Any 16 bytes, in Kafka's base64.
 CLUSTER_ID = "ZmVuY2Vwb3N0LXRlc3QhIQ"
+#: Below the ports that the kernel hands out: it could give one of those to another program while a JVM starts.
+_PORTS = iter(random.SystemRandom().sample(range(20_000, 32_768), 2_000))
 
 
 def free_ports(count: int) -> list[int]:
-    """Return ports on which nothing listens."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [opened.getsockname()[1] for opened in sockets]
-    for opened in sockets:
-        opened.close()
+    """Return ports on which nothing listens, and which no earlier call has returned."""
+    ports: list[int] = []
+    while len(ports) < count:
+        port = next(_PORTS)
+        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            ports.append(port)
     return ports
 
 
