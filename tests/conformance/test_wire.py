@@ -70,7 +70,7 @@ def compare(exchanges: Iterable[Callable[[Peer], None]], stored: Path, protocol:
         **more,
     }
     lines = {}
-    with node(VERSION, properties, inner_port if inner else port):
+    with node(VERSION, properties, port):
         for exchange in exchanges:
             peer = RealPeer(exchange.__name__, port)
             try:

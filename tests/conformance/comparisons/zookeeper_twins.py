@@ -5,6 +5,7 @@ znode. The owner of an ephemeral znode is given as the index of its session.
 """
 
 import queue
+from dataclasses import astuple
 from typing import Any
 
 from kazoo.client import KazooClient
@@ -93,7 +94,9 @@ class ModelTwin:
         if stat is None:
             return None
         owners = {host.client.session_id: index for index, host in enumerate(self.sessions)}
-        return (*(zxid - self._base for zxid in stat[:3]), *stat[3:6], owners.get(stat.ephemeral_owner), *stat[7:])
+        fields = astuple(stat)
+        zxids = (zxid - self._base for zxid in fields[:3])
+        return (*zxids, *fields[3:6], owners.get(stat.ephemeral_owner), *fields[7:])
 
 
 class RealTwin:
