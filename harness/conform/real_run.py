@@ -211,7 +211,7 @@ def _operation_fields(event: Event, client: int) -> dict[str, Any]:
     if isinstance(event, ev.OffsetFetch):
         partitions = [[topic, int(index)] for topic, _, index in (name.rpartition("-") for name in event.partitions)]
         return {"group": event.key, "require_stable": False, "partitions": partitions}
-    return {"key": event.key, **fields_of(event)}
+    return fields_of(event) if event.key is None else {"key": event.key, **fields_of(event)}
 
 
 def _at_steady_rate(operations: Operations, until_us: int) -> Operations:

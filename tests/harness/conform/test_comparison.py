@@ -254,6 +254,14 @@ def test_a_takeover_of_an_instance_id_is_repeated(tmp_path: Path) -> None:
     ]
 
 
+def test_an_operation_without_a_key_is_repeated(tmp_path: Path) -> None:
+    fake = _fake_run()
+    fake.recorder.client(35 * SECOND, INVOKE, "describe-topics", 1, None, {})
+    workload = read_real_run(_stored(tmp_path, fake)).spec.workload
+    assert workload is not None
+    assert workload[-1] == {"at_us": 35 * SECOND + STARTED_US, "client": 1, "f": "describe-topics"}
+
+
 def test_a_process_stays_down_until_the_real_one_answers(tmp_path: Path) -> None:
     fake = _fake_run()
     fake.recorder.observe(15 * SECOND, "node-started", 1, None, {}, None, {"incarnation": 2})

@@ -17,6 +17,7 @@ from exhaustive import first_or_all
 from real_sandbox import why_not
 
 from fencepost import read_history
+from fencepost.harness.conform.real_run import read_real_run
 from fencepost.harness.real.java.distributions import java_command, kafka_class_path
 from fencepost.histories.errors import InputError
 
@@ -86,6 +87,7 @@ def test_acks_1_loses_what_only_a_deposed_leader_had(tmp_path: Path) -> None:
     assert any("was cut off from" in line for line in lost["because"])
     assert (tmp_path / report["run_directory"] / "report.html").is_file()
     assert differences(read_history(tmp_path / report["run_directory"] / "history.jsonl").events) == []
+    assert read_real_run(tmp_path / report["run_directory"]).spec.workload, "`conform` can repeat the run"
     verdicts = {checker["checker"]: checker["verdict"] for checker in report["checkers"]}
     assert verdicts == {
         **dict.fromkeys(verdicts, "valid"),
