@@ -11,6 +11,8 @@ from fencepost.histories.vocabulary import Injected
 _NEAR_US = 5_000_000
 #: A schedule that is moved to the front leaves the application this long to start.
 _START_US = 2_000_000
+#: The targets that would mean another node without the steps, instances and faults that are removed.
+_RELATIVE = ("here", "peer", "client", "struck", "previous")
 
 Faults = list[dict[str, Any]]
 
@@ -46,7 +48,7 @@ def with_fewer_instances(
         if index < len(faults) and (event.node not in hosts or new_ids[event.node] is not None):
             fault = fixed[index] = {name: value for name, value in faults[index].items() if name != "at_point"}
             fault["at_us"] = event.time_us - from_us
-            if fault.get("target", {}).get("role") in ("here", "peer", "client", "struck", "previous"):
+            if event.node is not None and fault.get("target", {}).get("role") in _RELATIVE:
                 fault["target"] = {"role": "node", "id": new_ids.get(event.node, event.node)}
     return fixed
 

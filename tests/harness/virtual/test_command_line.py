@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -219,11 +220,12 @@ def test_the_bugs_of_aiokafka_are_found_and_shrunk(fencepost: Command) -> None:
     """The producer's is its issue 1017."""
     if pytest.importorskip("aiokafka").__version__ != "0.15.0":
         pytest.skip("another version may have other bugs")
-    shrunk = json.loads(in_new_process("client", "aiokafka", "--virtual-time", "--json").stdout)["shrunk"]
-    producer = shrunk["ProducerRecovers"]
-    assert (producer["part"], producer["finished"], len(producer["faults"]) <= 2) == ("the producer", True, True)
-    assert "OutOfOrderSequenceNumber" in Path(producer["run_directory"], "results.json").read_text()
-    assert fencepost("replay", producer["run_directory"])[0] == 0
+    out = in_new_process("client", "aiokafka", "--virtual-time", "--budget", "1h").stdout
+    words = " ".join(out.split())
+    assert re.search(r"stop was called .* faults to [12], with only the consumer", words)
+    found = re.search(r"ProducerRecovers in [^:]*, shrunk to [12] fault.*OutOfOrderSequence.*? (store/\S+)", words)
+    assert found is not None
+    assert fencepost("replay", found[1])[0] == 0
 
 
 def test_a_service_that_never_ends_is_stopped(fencepost: Command) -> None:
