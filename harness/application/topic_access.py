@@ -139,6 +139,12 @@ class Writer:
         return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
 
 
+def has_topic(server: ClusterServer, topic: str) -> bool:
+    """Return whether the topic exists."""
+    with server.locked() as execution:
+        return _partitions(execution, topic) > 0
+
+
 def read_topic(server: ClusterServer, topic: str) -> list[Record]:
     """Return the committed records, partition after partition. Raises InputError if one stays without a leader."""
     return [

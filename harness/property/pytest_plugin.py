@@ -38,6 +38,12 @@ _VIRTUAL_MARKER = (
 )
 #: The parametrised fixture behind `cluster`. Its name is unlikely to collide with a user's fixture.
 _SPEC = "fencepost_spec"
+#: By marker, the fixture that it configures, and the name by which pytest lists that among a test's fixtures.
+_FIXTURES = {
+    "fencepost": ("cluster", _SPEC),
+    "live_cluster": ("live_cluster", "live_cluster"),
+    "virtual_cluster": ("virtual_cluster", "virtual_cluster"),
+}
 _LIVE = pytest.StashKey["LiveCluster"]()
 
 
@@ -66,6 +72,20 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """Store the id of the running test, because one `cluster` can serve a whole class."""
     context.test = item.nodeid
     context.virtual_cluster = _arguments(item, "virtual_cluster")
+    _refuse_marker_of_another_fixture(item)
+
+
+def _refuse_marker_of_another_fixture(item: pytest.Item) -> None:
+    """Its pipelines or its bug would be ignored. A class's or a module's may be meant for other tests, so only warn."""
+    used = [name for name, (_, listed) in _FIXTURES.items() if listed in getattr(item, "fixturenames", ())]
+    for node, marker in item.iter_markers_with_node() if used else ():
+        if marker.name not in _FIXTURES or marker.name in used:
+            continue
+        words = f"@pytest.mark.{marker.name} has no effect on {_FIXTURES[used[0]][0]}; use @pytest.mark.{used[0]}"
+        if node is item:
+            pytest.fail(words, pytrace=False)
+        if not any(item.get_closest_marker(name) for name in used):
+            item.warn(FencepostWarning(words))
 
 
 @pytest.hookimpl(wrapper=True)

@@ -5,9 +5,9 @@ import inspect
 import os
 import textwrap
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from itertools import takewhile
-from types import CodeType, FrameType
+from types import CodeType, FrameType, FunctionType
 from typing import Any
 
 from _pytest.assertion import rewrite
@@ -41,25 +41,54 @@ def watch_assertions(on_failure: Callable[[str], None], outermost: CodeType) -> 
 
 
 def assertion_after(frame: FrameType, line: int) -> str | None:
-    """Return FILE:LINE of the first `assert` that a function of a test module has not reached by this line."""
-    if not any(value is rewrite for value in frame.f_globals.values()):
+    """Return FILE:LINE of the first statement after this line that asserts, or calls a test's function that does."""
+    if not _is_of_a_test(frame.f_globals):
         return None
-    code = frame.f_code
-    try:
-        (function,) = ast.parse(textwrap.dedent(_source(code))).body
-    except (SyntaxError, ValueError):
-        return None
+    code, names = frame.f_code, {**frame.f_globals, **frame.f_locals}
     offset = code.co_firstlineno - 1
-    later = next(_assertions_after(function, line - offset), None)
+    statements = _statements_after(_tree(code), line - offset)
+    later = next((one.lineno for one in statements if _asserts(one, names, {code})), None)
     return None if later is None else f"{os.path.basename(code.co_filename)}:{later + offset}"
 
 
-def _assertions_after(parent: ast.AST, line: int) -> Iterator[int]:
-    for node in ast.iter_child_nodes(parent):
-        if isinstance(node, ast.Assert) and node.lineno > line:
-            yield node.lineno
-        elif not isinstance(node, _FUNCTIONS) and not (isinstance(node, _LOOPS) and node.lineno <= line):
-            yield from _assertions_after(node, line)
+def _is_of_a_test(module: Mapping[str, Any]) -> bool:
+    return any(value is rewrite for value in module.values())
+
+
+def _statements_after(parent: ast.AST, line: int) -> Iterator[ast.stmt]:
+    """Leave out the rest of a loop that has begun, and the branch that an `if` has not taken."""
+    is_in_body = isinstance(parent, ast.If) and parent.body[0].lineno <= line <= (parent.body[-1].end_lineno or 0)
+    for node in parent.body if isinstance(parent, ast.If) and is_in_body else ast.iter_child_nodes(parent):
+        if isinstance(node, _FUNCTIONS) or (isinstance(node, _LOOPS) and node.lineno <= line):
+            continue
+        if isinstance(node, ast.Assert | ast.Expr | ast.Assign | ast.Return) and node.lineno > line:
+            yield node
+        elif isinstance(node, ast.ExceptHandler):
+            # A handler often starts the service again, whose assertions have run already.
+            yield from (one for one in _statements_after(node, line) if isinstance(one, ast.Assert))
+        else:
+            yield from _statements_after(node, line)
+
+
+def _asserts(statement: ast.stmt, names: Mapping[str, Any], seen: set[CodeType]) -> bool:
+    """Follow only calls by a plain name. names: what the statement can see. seen: the functions that were searched."""
+    for node in ast.walk(statement):
+        if isinstance(node, ast.Assert):
+            return True
+        called = names.get(node.func.id) if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) else None
+        if isinstance(called, FunctionType) and called.__code__ not in seen and _is_of_a_test(called.__globals__):
+            seen.add(called.__code__)
+            if any(_asserts(one, called.__globals__, seen) for one in _statements_after(_tree(called.__code__), 0)):
+                return True
+    return False
+
+
+def _tree(code: CodeType) -> ast.AST:
+    try:
+        (function,) = ast.parse(textwrap.dedent(_source(code))).body
+    except (SyntaxError, ValueError):
+        return ast.Pass()
+    return function
 
 
 def _source(code: CodeType) -> str:

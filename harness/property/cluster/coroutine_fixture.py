@@ -3,6 +3,7 @@
 import inspect
 import pickle
 import sys
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -19,11 +20,11 @@ from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Plan, Run, Time
 from fencepost.harness.application.python_terms import in_python_terms
 from fencepost.harness.application.summary import without_checker
-from fencepost.harness.application.topic_access import Record
+from fencepost.harness.application.topic_access import Record, has_topic
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
 from fencepost.harness.property.cluster.unread_topics import unread_topics
-from fencepost.harness.property.context import context
+from fencepost.harness.property.context import FencepostWarning, context
 from fencepost.harness.property.examples import defer, note_tested, warn_of
 from fencepost.harness.property.strategies.applications import application_faults
 from fencepost.harness.property.untraced import untraced
@@ -104,7 +105,10 @@ class CoroutineRun:
     _cluster: VirtualCluster
 
     def records(self, topic: str) -> list[Record]:
-        """Return the committed records, partition after partition."""
+        """Return the committed records, partition after partition. Warns if the topic does not exist."""
+        if not has_topic(self._cluster.server, topic):
+            words = f"there is no topic {topic!r}, so it has no records; if it may stay empty, add it to topics="
+            warnings.warn(words, FencepostWarning, stacklevel=2)
         return self._cluster.records(topic)
 
     def assert_valid(self) -> Self:

@@ -91,3 +91,34 @@ def test_unrelated_tests_are_unaffected(tmp_path: Path) -> None:
     )
     done = run_pytest(tmp_path, source, "-q", "-p", "no:hypothesispytest")
     assert done.returncode == 0, done.stdout
+
+
+MISMATCHED = """\
+import pytest
+
+
+@pytest.mark.live_cluster(pipelines=["orders:invoices"])
+def test_own_marker(virtual_cluster):
+    pass
+
+
+@pytest.mark.virtual_cluster(brokers=1)
+class TestMixed:
+    def test_only_the_marker_of_the_class(self, cluster):
+        pass
+
+    @pytest.mark.fencepost(brokers=1)
+    def test_its_own_marker_too(self, cluster):
+        pass
+
+    def test_no_fixture(self):
+        pass
+"""
+
+
+@pytest.mark.soak
+def test_the_marker_of_another_fixture_is_not_ignored(tmp_path: Path) -> None:
+    out = run_pytest(tmp_path, MISMATCHED, "-q", "-W", "default:@pytest.mark").stdout
+    assert "3 passed, 1 warning, 1 error" in out, out
+    assert "@pytest.mark.live_cluster has no effect on virtual_cluster; use @pytest.mark.virtual_cluster" in out
+    assert "FencepostWarning: @pytest.mark.virtual_cluster has no effect on cluster" in out

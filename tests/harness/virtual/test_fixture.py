@@ -43,6 +43,8 @@ def test_a_run_returns_its_value_and_its_records_and_repeats(virtual_cluster) ->
     one, other = (virtual_cluster.run(send, ["lost-ack"], inputs={"orders": ["first"]}) for _ in range(2))
     assert (one.value, len(one.records("orders"))) == (1, 2)
     assert one.result.data["digest"] == other.result.data["digest"]
+    with pytest.warns(FencepostWarning, match="there is no topic 'ordres'"):
+        assert one.records("ordres") == []
 
 
 def test_an_assertion_makes_the_run_invalid(virtual_cluster) -> None:
