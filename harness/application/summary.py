@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
 from typing import Any
 
 from fencepost.checkers.kafka.application.checker import Application
@@ -38,10 +39,11 @@ def details(data: Mapping[str, Any]) -> list[str]:
     with_keys = [one for one in violations if one.get("keys")][: output.MAX_SHOWN]
     # Python underlines the lines of a traceback.
     printed = [line for line in about["output"] if line.strip(" ^~")] if violations or about["failures"] else []
+    distinct = [line for line, _ in groupby(printed)]  # a client that retries logs one line again and again
     return [
         *("keys: " + f"{one['rule']}: " * (len(violations) > 1) + ", ".join(one["keys"]) for one in with_keys),
         *(f"verify: {line}" for one in violations for line in one.get("output", ())),
-        *(f"output: {line}" for line in printed[-_OUTPUT_LINES:]),
+        *(f"output: {line}" for line in distinct[-_OUTPUT_LINES:]),
     ]
 
 
@@ -84,7 +86,8 @@ def add_result(screen: Screen, data: Mapping[str, Any]) -> None:
     lost, has_failed = about["unacknowledged_batches"], verdict == "invalid"
     totals = totals_words([about]) + (f"; {count(lost, 'batch')} without acknowledgement" if lost else "")
     screen.listed("checked", [totals], DETAIL if has_failed else ALWAYS)
-    screen.listed("checked", ["; ".join(about["checked"]) or "nothing"], DETAIL if has_failed else USEFUL + 0.7)
+    subjects = ["; ".join(about["checked"])] if about["checked"] else []
+    screen.listed("checked", subjects, DETAIL if has_failed else USEFUL + 0.7)
     restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
     screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], USEFUL + 0.6)
 

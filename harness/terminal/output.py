@@ -11,7 +11,7 @@ from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.harness.analysis.coverage import checked_words
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
-from fencepost.harness.terminal.notes import by_reason_words, notes_of, skipped_checks
+from fencepost.harness.terminal.notes import by_reason_words, notes_of, skipped_checks, skipped_checks_words
 from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
 from fencepost.harness.terminal.violations import add_explanation, add_message, rules
 from fencepost.harness.text.plain import say
@@ -70,7 +70,7 @@ def print_run(
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
     with screen.verbose_if(verdict == "invalid"):
         screen.extend(setup or Screen())
-        _add_run(screen, result, data)
+        _add_run(screen, result, data, with_nodes=cluster is None or not cluster.is_own)
     if cluster is not None:
         with screen.verbose_if(verdict == "invalid" and not cluster.is_own):
             add_cluster(screen, cluster)
@@ -80,13 +80,14 @@ def print_run(
     screen.show(verdict)
 
 
-def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any]) -> None:
-    """Add what was checked, and the size of the run."""
+def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nodes: bool) -> None:
+    """Add what was checked, and the size of the run. with_nodes: the row `config` does not count them."""
     spec, coverage = result.spec, data["coverage"]
     operations = count(sum(coverage["operations"].values()), "operation")
     screen.listed("checked", [operations if spec.mode == ENSEMBLE else checked_words(coverage["checked"])])
     faults = f"{count(sum(coverage['faults'].values()), 'fault')} in {duration(spec.duration_us)}"
-    screen.listed("run", [f"{spec.mode}, seed {spec.seed}, {spec.nodes}; {faults}"], USEFUL + 0.5)
+    nodes = f", {spec.nodes}" if with_nodes else ""
+    screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"], USEFUL + 0.5)
 
 
 def _add_run_details(screen: Screen, result: "RunResult", data: dict[str, Any]) -> None:
@@ -164,16 +165,19 @@ def shortened(lines: list[str], what: str, verbose: bool) -> list[str]:
 
 
 def print_check(data: dict[str, Any]) -> None:
-    """Print the verdict on a stored run, then the verdict of each checker."""
-    page = Printer()
-    print_verdict(page, data, verbose=True)
-    page.listed("history", [f"{data['history']}, {count(data['events'], 'event')}"], 2)
-    page.listed("note", data["notes"], 2, "yellow")
+    """Print the verdict on a stored run, then how many checkers came to each verdict; name those that object."""
+    add_verdict(screen := Screen(verbose=True), data)
+    screen.listed("history", [f"{data['history']}, {count(data['events'], 'event')}"])
+    screen.listed("note", data["notes"], style="yellow")
     by_verdict: dict[str, list[str]] = {}
     for checker in data["checkers"]:
         by_verdict.setdefault(checker["verdict"], []).append(checker["checker"])
-    for verdict, checkers in by_verdict.items():
-        page.listed(f"{verdict:<14}", [", ".join(checkers)], 2, COLOURS[verdict])
+    each = [
+        f"{len(names)} {verdict}" + (f" ({', '.join(names)})" if verdict in ("invalid", "unknown") else "")
+        for verdict, names in sorted(by_verdict.items())
+    ]
+    screen.listed("checkers", [", ".join(each)] if each else [])
+    screen.show()
 
 
 def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, label: str = "") -> None:
@@ -204,7 +208,7 @@ def add_unchecked(screen: Screen, verdict: str, unchecked: Sequence[Mapping[str,
     reasons = Counter[str]()
     for one in unchecked:
         reasons[one["reason"]] += one["count"]
-    lines = skipped_checks(unchecked) if screen.verbose else by_reason_words(reasons, "check")
+    lines = skipped_checks(unchecked) if screen.verbose else skipped_checks_words(reasons)
     add_caveats(screen, verdict, "not checked", lines)
 
 

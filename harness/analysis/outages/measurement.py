@@ -296,7 +296,9 @@ class _Observer:
             return self._session_timeout
         if len(_assignment(partition.latest)[0]) == 1:
             offsets = name.rpartition("-")[0] == OFFSETS_TOPIC
-            return "offsets.topic.replication.factor" if offsets else "default.replication.factor"
+            default = "offsets.topic.replication.factor" if offsets else "default.replication.factor"
+            # The topic may have been created with its own factor, or reassigned.
+            return default if str(self._properties.get(default, 1)) == "1" else "replication.factor"
         return None
 
     def _record(
@@ -324,7 +326,7 @@ class _Observer:
         assigned, min_isr = _assignment(Replica() if key is None else self._partitions[key].latest)
         if setting == "min.insync.replicas":
             return f"{setting}={min_isr}"
-        if setting.endswith(".replication.factor"):
+        if setting.endswith("replication.factor"):
             return f"{setting}={len(assigned)}"
         # The run may have shortened the user's timeouts by a factor.
         value, factor = self._properties.get(setting, "?"), self._header.get("times_divided_by", 1)

@@ -145,7 +145,7 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     summary.add_not_checked(screen, [outcome.extra for outcome in campaign.outcomes.values() if outcome.extra])
     screen.listed("checked", [summary.totals_words(outcome.extra for outcome in campaign.all_outcomes())])
     without_faults = "; ".join(reference.data["application"]["checked"]) or "nothing"
-    screen.listed("checked", [f"without faults: {without_faults}"], DETAIL)
+    screen.listed("checked", [f"for example, in the run without faults: {without_faults}"], DETAIL)
     runs = count(campaign.done, "run") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} runs"
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"

@@ -273,3 +273,14 @@ def test_no_timeout_is_blamed_for_an_outage_that_never_ends(history: HistoryBuil
     history.observes(1, "controller-claimed", 101, controller_epoch=1)
     history.kills(5, 101)
     assert history.outages() == [("controller", None, 5, 60, "kill", None)]
+
+
+@pytest.mark.parametrize(("default", "setting"), [("1", "default.replication.factor=1"), ("3", "replication.factor=1")])
+def test_the_default_is_blamed_for_one_replica_only_if_it_is_one(
+    history: HistoryBuilder, default: str, setting: str
+) -> None:
+    history.leads(1, 1, 0, [1], "single-0", replicas=(1,))
+    history.kills(10, 1)
+    history.recorder.client(60_000_000, INVOKE, "subscribe", 0, "billing", {"topics": []})
+    found = outages({**HEADER, "properties": {"default.replication.factor": default}}, history.recorder.events)
+    assert {each.setting for each in found if each.key == "single-0"} == {setting}
