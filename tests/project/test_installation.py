@@ -1,4 +1,7 @@
-"""A wheel and a git URL, installed outside the checkout, run the README's examples. This needs a package index."""
+"""A wheel and a git URL, installed outside the checkout, run the README's examples. This needs a package index.
+
+`make soak` tries the wheel, and `make soak-all` both.
+"""
 
 import os
 import re
@@ -11,6 +14,7 @@ from pathlib import Path
 
 import pytest
 from documents import python_files
+from examples_budget import spread
 from locations import ROOT
 from plugged_pytest import draw_less
 
@@ -65,7 +69,7 @@ class Installation:
         return done.stdout
 
 
-@pytest.fixture(scope="module", params=["wheel", "git"])
+@pytest.fixture(scope="module", params=spread(1, ["wheel", "git"]))
 def installed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Installation:
     if UV is None or (request.param == "git" and not (ROOT / ".git").exists()):
         pytest.skip("it needs uv, and a git URL needs a repository")

@@ -124,7 +124,7 @@ def test_a_verbose_campaign_says_which_faults_were_skipped(fencepost: Command) -
     options = ("--runs", 1, "--topic", "orders:1", "--schedule", "twice.json", "--verbose")
     code, out, _ = fencepost("exec", *options, *program(PRODUCER, "true"))
     assert code == 2
-    assert {"skipped", "digest"} <= {line.partition(" ")[0] for line in out.splitlines()}, out
+    assert {"skipped", "digest"} <= {line.split()[0] for line in out.splitlines()}, out
 
 
 @pytest.mark.soak
