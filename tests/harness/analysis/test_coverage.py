@@ -22,6 +22,7 @@ def test_coverage_counts_what_was_reached():
         "leader_changes": 2,
         "operations": {"produce info": 1},
         "errors": {"REQUEST_TIMED_OUT": 1},
+        "checked": {},
     }
 
 

@@ -118,7 +118,7 @@ def test_a_run_checks_every_guarantee_and_its_history_gives_the_same_verdict(
     result = result_of("aiokafka", reset | {"others": "clients"})
     assert result.verdict == "valid", result.words()
     assert {row["result"] for row in result.data["guarantees"]} == {"held"}
-    assert "producer  6 of 6 guarantees held" in result.words()
+    assert "producer 6 of 6 guarantees held" in " ".join(result.words().split())
     assert [fencepost(command, result.data["run_directory"])[0] for command in ("check", "replay")] == [0, 0]
 
 

@@ -87,8 +87,11 @@ def run_with_a_short_retention(mode):
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_a_cluster_that_expires_offsets_in_use_breaks_that_rule_and_no_other(monkeypatch, mode):
+def test_a_cluster_that_expires_offsets_in_use_breaks_the_rules_of_expiry_and_no_other(monkeypatch, mode):
     assert run_with_a_short_retention(mode).verdict == "valid"
     monkeypatch.setattr(OffsetExpiry, "unused_since_us", lambda *_: -4 * SECOND)
     results = run_with_a_short_retention(mode).results
-    assert {violation.rule for result in results for violation in result.violations} == {"OffsetInUseNeverExpires"}
+    assert {violation.rule for result in results for violation in result.violations} == {
+        "OffsetInUseNeverExpires",
+        "OffsetKeptForRetention",
+    }
