@@ -8,6 +8,7 @@ pytest loads the plugin wherever Fencepost is installed. So it imports the simul
 """
 
 import argparse
+import inspect
 import warnings
 from collections.abc import Callable, Generator, Hashable, Iterator
 from functools import partial
@@ -96,6 +97,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     """
     outer, examples = context.examples, dict[Hashable, "Evidence"]()
     context.examples, context.notes = examples, None
+    calls = _virtual_cluster_calls(item)
     try:
         yield
     finally:
@@ -103,6 +105,8 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     _fail_for_unread(unread, "The test did not look at this run")
     if (live := item.stash.get(_LIVE, None)) is not None:
         _judge_live_cluster(live)
+    if calls is not None and calls == _virtual_cluster_calls(item):
+        pytest.fail("UNKNOWN: the test never called virtual_cluster.run, so nothing was tested", pytrace=False)
     if examples or context.notes:
         _judge_examples(examples, context.notes or [], item)
 
@@ -131,6 +135,13 @@ def pytest_runtest_teardown() -> Generator[None, None, None]:
     """Check the runs of the fixtures that have ended, if no test has asked for the verdict."""
     yield
     _fail_for_unread(context.unread.take(), "A fixture made this run, and no test looked at it")
+
+
+def _virtual_cluster_calls(item: pytest.Item) -> int | None:
+    """Return the calls of `virtual_cluster.run` so far, or None unless the test itself takes that fixture."""
+    if not isinstance(item, pytest.Function) or "virtual_cluster" not in inspect.signature(item.obj).parameters:
+        return None
+    return getattr(item.funcargs.get("virtual_cluster"), "calls", None)
 
 
 def _fail_for_unread(unread: list[Callable[[], str]], why: str) -> None:

@@ -119,6 +119,9 @@ class CoroutineRun:
 class CoroutineCluster:
     """Each run has a new cluster, with the arguments of the test's marker `virtual_cluster`."""
 
+    #: How often `run` has been called, in all tests.
+    calls = 0
+
     def __repr__(self) -> str:
         return "virtual_cluster"
 
@@ -140,6 +143,7 @@ class CoroutineCluster:
         until_caught_up, restarts: as the options of `fencepost exec`.
         """
         __tracebackhide__ = True
+        self.calls += 1
         if not (callable(application) or inspect.isawaitable(application)):
             raise InputError(f"virtual_cluster.run: {application!r:.60} is not a coroutine function")
         options = dict(context.virtual_cluster)

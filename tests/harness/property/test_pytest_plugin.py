@@ -122,3 +122,9 @@ def test_the_marker_of_another_fixture_is_not_ignored(tmp_path: Path) -> None:
     assert "3 passed, 1 warning, 1 error" in out, out
     assert "@pytest.mark.live_cluster has no effect on virtual_cluster; use @pytest.mark.virtual_cluster" in out
     assert "FencepostWarning: @pytest.mark.virtual_cluster has no effect on cluster" in out
+
+
+@pytest.mark.soak
+def test_a_test_that_never_uses_its_virtual_cluster_fails(tmp_path: Path) -> None:
+    done = run_pytest(tmp_path, "def test_nothing(virtual_cluster):\n    pass\n", "-q")
+    assert (done.returncode, "the test never called virtual_cluster.run" in done.stdout) == (1, True), done.stdout
