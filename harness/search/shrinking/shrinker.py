@@ -133,19 +133,22 @@ class Shrinker:
 
         Return its index, or None if there is none.
         """
-        numbers: list[int] = []
-        outcomes = self.runner.run(self._untried(candidates, numbers))
+        begun: list[tuple[int, str]] = []
+        outcomes = self.runner.run(self._untried(candidates, begun))
         for place, failure in enumerate(outcomes):
+            # Several processes begin more candidates than are used. Only these count as tried.
+            number, key = begun[place]
+            self._tried.add(key)
             self.runs += 1
             self.progress(self)
             if failure is not None:
                 self.best = failure
-                return numbers[place]
+                return number
         return None
 
-    def _untried(self, candidates: Iterable[dict[str, Any]], numbers: list[int]) -> Iterator[Candidate]:
-        """Yield untried candidates until the time is over, and append the index of each one's changes to `numbers`."""
-        best = self.best
+    def _untried(self, candidates: Iterable[dict[str, Any]], begun: list[tuple[int, str]]) -> Iterator[Candidate]:
+        """Yield untried candidates until the time is over, and append each one's index and key to `begun`."""
+        best, keys = self.best, set[str]()
         until_us = best.end_us + best.end_us // 4 + _LATER_US if best.detected_early else None
         for number, changes in enumerate(candidates):
             changed = _changed(best.spec, changes)
@@ -157,9 +160,9 @@ class Shrinker:
                     return
                 candidate = Candidate(replace(changed, seed=seed), self.rule, until_us)
                 key = json.dumps(candidate.spec.to_data(), sort_keys=True)
-                if key not in self._tried:
-                    self._tried.add(key)
-                    numbers.append(number)
+                if key not in self._tried and key not in keys:
+                    keys.add(key)
+                    begun.append((number, key))
                     yield candidate
 
 

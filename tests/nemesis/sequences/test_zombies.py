@@ -64,6 +64,7 @@ OPENINGS = [
 )
 @pytest.mark.soak
 def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
-    found = next((spec for spec in OPENINGS if run_until_broken(replace(spec, bugs=(bug,)), rule, TIMING.end_us)), None)
+    tried = ((spec, run_until_broken(replace(spec, bugs=(bug,)), rule, TIMING.end_us)) for spec in OPENINGS)
+    found = next((spec for spec, failure in tried if failure is not None), None)
     assert found is not None
     assert run(found).verdict == "valid"
