@@ -1,7 +1,8 @@
 """Compares a transaction coordinator with the requests that it got, and with its own log.
 
 *TxnStateFollowsRequests.* Example: a coordinator writes PrepareCommit without one of the partitions that the producer
-has added. Or it gives a fenced producer its successor's epoch.
+has added. Or it gives a fenced producer its successor's epoch. An id whose first append has failed is only in
+memory, without an epoch, and may expire from there.
 
 *TxnResponseIsTrue.* Example: the append of PrepareCommit fails, and the commit is acknowledged all the same. Or the
 retry of a commit gets PRODUCER_FENCED.
@@ -122,7 +123,9 @@ class TransactionRequests(ExchangeChecker):
     def _follows(self, new: State, old: State | None, request: ev.TxnRequest | None) -> bool:
         if request is not None and new.why in ("init", "bump"):
             return _is_initialised(new, old, request)
-        if old is None or new.event.timeout_us != old.event.timeout_us:
+        if old is None:
+            return new.why == "expired" and new.name == DEAD and new.producer_epoch < 0
+        if new.event.timeout_us != old.event.timeout_us:
             return False
         if new.why == "expired":
             return new.name == DEAD and old.name in (EMPTY, *COMPLETED)

@@ -4,6 +4,7 @@ import pytest
 from checked_history import broken_rules
 from partition_history import PartitionHistory
 
+from fencepost.checkers.kafka.transactions.requests import TransactionRequests
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
 
 REQUEST = {"producer": "p", "timeout_us": 1_000_000, "sends": []}
@@ -33,3 +34,16 @@ def test_an_id_whose_first_append_failed_is_as_old_as_its_request(expiration_us,
         history.observe("log-append", 1, "__transaction_state-0", batch, leader_epoch=1)
         history.observe("txn-state-written", 1, "app", written, producer_id=1, producer_epoch=0, coordinator_epoch=1)
     assert broken_rules(history.header, history.events, TransactionTimeouts) == rules
+
+
+@pytest.mark.parametrize(("epoch", "rules"), [(-1, []), (0, ["TxnStateFollowsRequests"])])
+def test_an_id_that_the_log_lacks_expires_only_without_an_epoch(epoch, rules):
+    history = PartitionHistory(
+        transactions=True, properties={"offsets.topic.num.partitions": "1"}, observations=["txn-request"]
+    )
+    place = {"partition": "__transaction_state-0", "record_offset": 0}
+    written = {"state": "Dead", "why": "expired", "partitions": [], "timeout_us": 1_000_000, **place}
+    batch = {"topic_id": "state", "base_offset": 0, "records": ["app=Dead"], "role": "leader"}
+    history.observe("log-append", 1, "__transaction_state-0", batch, leader_epoch=1)
+    history.observe("txn-state-written", 1, "app", written, producer_id=1, producer_epoch=epoch, coordinator_epoch=1)
+    assert broken_rules(history.header, history.events, TransactionRequests) == rules
