@@ -150,6 +150,8 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
     screen.listed("runs", [runs], USEFUL + 0.5)
+    if late := sum(bool(outcome.extra.get("repeated_for_load")) for outcome in campaign.all_outcomes()):
+        screen.caveats("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])
     faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
     screen.listed("faults", [faults or "none were injected"], USEFUL + 0.4)
 

@@ -147,16 +147,30 @@ def test_a_named_kind_that_never_happened_says_what_it_needs(fencepost: Command)
     assert (code, "expire-login needs clients that log in (--user)" in str(data["evidence"]["gaps"])) == (2, True)
 
 
-@pytest.mark.soak
-@pytest.mark.parametrize(("late_runs", "code"), [((1,), 0), ((1, 2), 2)])
-def test_a_run_whose_cluster_stood_still_is_repeated_once(fencepost: Command, late_runs: tuple[int], code: int) -> None:
+def stopping_the_cluster(late_runs: tuple[int, ...]) -> str:
+    """Return a producer that stops the cluster's process for 3 s in these runs."""
     stops_cluster = f"""
 with open("runs", "a") as runs:
     if runs.tell() in {late_runs}:
         os.system(f"kill -STOP {{os.getppid()}}; sleep 3; kill -CONT {{os.getppid()}}")
     runs.write("x")
 """
-    found, data = executed(fencepost, "--runs", 1, "--schedule", "lost-ack", *program(stops_cluster + PRODUCER, "true"))
+    return stops_cluster + PRODUCER
+
+
+@pytest.mark.soak
+def test_the_output_says_that_a_run_was_repeated(fencepost: Command) -> None:
+    options = ("--topic", "orders:1", "--runs", 1, "--schedule", "lost-ack")
+    code, out, _ = fencepost("exec", *options, *program(stopping_the_cluster((1,)), "true"))
+    assert (code, "repeated 1 run, because the machine was too slow" in " ".join(out.split())) == (0, True), out
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("late_runs", "code"), [((1,), 0), ((1, 2), 2)])
+def test_a_run_whose_cluster_stood_still_is_repeated_once(fencepost: Command, late_runs: tuple[int], code: int) -> None:
+    found, data = executed(
+        fencepost, "--runs", 1, "--schedule", "lost-ack", *program(stopping_the_cluster(late_runs), "true")
+    )
     assert (found, data["runs"][0]["repeated_for_load"], Path("runs").read_text()) == (code, True, "xxx")
 
 
