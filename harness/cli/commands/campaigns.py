@@ -59,7 +59,7 @@ def campaign(as_json: bool, junit: Path | None, guide: str | None, **options: An
             with interruptible(), Progress() as watch:
                 show = shrink_output.progress_callback(watch)
                 shrunk = shrink_failures(done, options["budget"] / 1e6, show, config.jobs)
-    finally:  # whatever becomes of the shrinking, the verdict is told
+    finally:  # whatever becomes of the shrinking, the verdict is printed
         if as_json:
             campaign_output.print_json(done, shrunk)
         else:
