@@ -195,10 +195,10 @@ class Preparation:
     def _close_session(self, zxid: int, session_id: int) -> txns.CloseSessionTxn:
         paths = dict.fromkeys(self._tree.ephemerals(session_id))
         for path, (_, record) in self._changed.items():
-            if record is None:
-                paths.pop(path, None)
-            elif record.owner == session_id:
+            if record is not None and record.owner == session_id:
                 paths[path] = None
+            else:  # deleted, and perhaps created again by somebody else
+                paths.pop(path, None)
         ordered = tuple(sorted(paths))
         for path in ordered:
             self._remove(zxid, path)

@@ -154,6 +154,16 @@ def test_closing_a_session_deletes_its_outstanding_ephemerals():
     assert leader.tree.children("/") == ("gone", "zookeeper")
 
 
+@pytest.mark.parametrize("is_ephemeral", [False, True])
+def test_closing_a_session_keeps_a_znode_that_another_is_replacing(is_ephemeral: bool):
+    leader = Leader()
+    leader.write(CreateOp("/controller", "old", ephemeral=True))
+    replace = MultiOp((DeleteOp("/controller"), CreateOp("/controller", "new", ephemeral=is_ephemeral)))
+    for each in [leader.prepare(replace, session_id=9), leader.prepare(CloseSessionOp())]:
+        assert leader.apply(each).error is None
+    assert leader.tree.children("/") == ("controller", "zookeeper")
+
+
 def test_ephemerals_have_no_children():
     leader = Leader()
     leader.write(CreateOp("/e", "", ephemeral=True))
