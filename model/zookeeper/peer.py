@@ -68,7 +68,7 @@ class QuorumPeer(Replica):
     # --- roles --------------------------------------------------------------------------------------------------------
 
     def look_for_leader(self) -> None:
-        """Leave the current role, disconnect all clients, and vote when the log is synced."""
+        """Leave the current role, disconnect all clients, and vote when the log and the epochs are synced."""
         for role in (self.leader, self.learner):
             if role is not None:
                 role.stop()
@@ -76,7 +76,7 @@ class QuorumPeer(Replica):
         self.service.stop()
         self.election.wait()
         self._vote_attempts += 1
-        self.storage.flush(self._vote, self._vote_attempts)
+        self.storage.flush(self.storage.await_epochs, self._vote, self._vote_attempts)
 
     def _vote(self, attempt: int) -> None:
         if attempt != self._vote_attempts:

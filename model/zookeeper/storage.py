@@ -39,6 +39,8 @@ class Storage:
         #: The last zxid that has been purged from the log.
         self._base: Cell[int] = disk.cell(LOG_BASE_FILE, 0)
         self._waiting: list[tuple[Then, tuple[Any, ...]]] = []
+        self._waiting_for_epochs: list[tuple[Then, tuple[Any, ...]]] = []
+        self._epoch_writes = 0
         self._syncing = False
         self._saving = False
         self._installing = False
@@ -74,13 +76,30 @@ class Storage:
 
     def accept_epoch(self, epoch: int, then: Then, *args: Any) -> None:
         """Write and sync the accepted epoch, then call `then`."""
-        self._accepted.write(epoch)
-        self._node.disk.fsync(self._accepted, self._node.schedule, then, *args)
+        self._write_epoch(self._accepted, epoch, then, args)
 
     def enter_epoch(self, epoch: int, then: Then, *args: Any) -> None:
         """Write and sync the current epoch, then call `then`."""
-        self._current.write(epoch)
-        self._node.disk.fsync(self._current, self._node.schedule, then, *args)
+        self._write_epoch(self._current, epoch, then, args)
+
+    def _write_epoch(self, file: Cell[int], epoch: int, then: Then, args: tuple[Any, ...]) -> None:
+        file.write(epoch)
+        self._epoch_writes += 1
+        self._node.disk.fsync(file, self._node.schedule, self._epoch_synced, then, args)
+
+    def _epoch_synced(self, then: Then, args: tuple[Any, ...]) -> None:
+        self._epoch_writes -= 1
+        then(*args)
+        waiting, self._waiting_for_epochs = self._waiting_for_epochs, []
+        for waiter, waiter_args in waiting:
+            self.await_epochs(waiter, *waiter_args)
+
+    def await_epochs(self, then: Then, *args: Any) -> None:
+        """Call `then` when no epoch is being written. QuorumPeer's thread is blocked in `writeLongToFile` so long."""
+        if self._epoch_writes:
+            self._waiting_for_epochs.append((then, args))
+        else:
+            then(*args)
 
     # --- the log ------------------------------------------------------------------------------------------------------
 

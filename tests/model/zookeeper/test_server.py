@@ -207,6 +207,21 @@ def test_an_epoch_whose_sync_a_crash_has_cut_short_was_never_accepted():
     assert server.peer.storage.accepted_epoch == epoch
 
 
+def test_a_server_votes_only_when_the_epoch_that_it_is_writing_is_synced():
+    ensemble = Ensemble(3)
+    ensemble.settle()
+    server = ensemble.followers()[0]
+    server.disk.slowdown_us = 50 * MS
+    server.peer.storage.accept_epoch(server.peer.storage.accepted_epoch + 1, lambda: None)
+    server.disk.slowdown_us = 0
+    server.peer.look_for_leader()
+    states = len(ensemble.events("zk-state"))
+    ensemble.run(40 * MS)
+    assert len(ensemble.events("zk-state")) == states
+    ensemble.run(20 * MS)
+    assert ensemble.events("zk-state")[states].node == server.node_id
+
+
 def test_an_ensemble_can_start_with_a_tree():
     snapshot = synthesise([("/a", "x"), ("/a/b", ""), ("/a/c", "")])
     ensemble = Ensemble(3, snapshot=snapshot)
