@@ -42,6 +42,7 @@ class Transport:
     """
 
     __slots__ = (
+        "_connected_us",
         "_held",
         "_held_since_us",
         "_last_arrival_us",
@@ -68,6 +69,8 @@ class Transport:
         self.alive = True
         self.lost = False
         self.opened_us = -1
+        #: When a handshake over a slow link ends. The client's data leaves only then. Others count as ended at once.
+        self._connected_us = -1
         self._last_arrival_us = [0, 0]
         self._held: tuple[list[Item], list[Item]] = ([], [])
         self._held_since_us = [0, 0]
@@ -112,6 +115,8 @@ class Transport:
             return
         self.server_incarnation, self.opened_us = server.incarnation, now_us + one_way_us
         self._last_arrival_us[TO_SERVER] = now_us + round_trip_us + one_way_us
+        if outbound in links.extra_latency_us or inbound in links.extra_latency_us:
+            self._connected_us = now_us + round_trip_us
         if retries:
             held.pop(0)
             self._held_since_us[TO_SERVER] = now_us
@@ -194,9 +199,9 @@ class Transport:
     # --- closing --------------------------------------------------------------------------------------------------
 
     def leave(self) -> None:
-        """Close the client's end. Data that it has already sent still arrives."""
+        """Close the client's end. Data that it has sent still arrives, but none is sent before the handshake ends."""
         self.alive = False
-        if self._held[TO_SERVER][:1] == [_SYN]:
+        if self._held[TO_SERVER][:1] == [_SYN] or self.links.scheduler.now_us < self._connected_us:
             self.sever()
 
     def sever(self) -> None:

@@ -33,6 +33,15 @@ def test_a_cut_in_either_direction_prevents_the_handshake(link: tuple[int, int])
     assert kinds(two) == [], "what was never sent does not arrive"
 
 
+@pytest.mark.parametrize(("timeout_ms", "arrived"), [(150, []), (250, [("ping", 1)])])
+def test_a_request_is_sent_only_if_a_slow_handshake_ends_in_time(timeout_ms: int, arrived: list) -> None:
+    simulation, network, one, two = two_nodes()
+    network.links.slow_down(1, 2, 200 * MS)
+    one.ping(2, 1, timeout_us=timeout_ms * MS)
+    simulation.scheduler.run_until(2_000 * MS)
+    assert (kinds(one), kinds(two)) == ([("lost", 1)], arrived)
+
+
 def test_the_host_tries_to_connect_again() -> None:
     simulation, network, one, two = two_nodes()
     network.links.cut(2, 1)
