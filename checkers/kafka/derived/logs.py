@@ -61,8 +61,8 @@ class DerivedFromLogs(RowChecker):
         self._expired: dict[ReplicaLog, dict[int, list[int]]] = {}
         #: (broker, partition) -> the topic id of the log that it opened last
         self._topic_ids: dict[tuple[int | None, str | None], str] = {}
-        #: The index of the last truncation. The report of its log follows at once.
-        self._truncation: int | None = None
+        #: The index and the log of the last truncation. The report of that log follows at once, unless it is empty.
+        self._truncation: tuple[int, ReplicaLog] | None = None
 
     @handles()
     def _on_append(self, event: ev.LogAppend) -> None:
@@ -81,7 +81,7 @@ class DerivedFromLogs(RowChecker):
 
     @handles()
     def _on_truncate(self, event: ev.LogTruncate) -> None:
-        self._truncation = event.index
+        self._truncation = event.index, self._log(event)
         self._expired.pop(self._log(event), None)
 
     @handles()
@@ -100,7 +100,8 @@ class DerivedFromLogs(RowChecker):
         rows = _epoch_rows(event.epochs_)
         if event.checkpoint is not None:
             self.compare(LOG_STATE, event, _epoch_rows(event.checkpoint), rows, "the cache that its file must hold")
-        expected = _replay_epochs(log.entries, () if self._truncation == event.index - 1 else event.epochs_)
+        was_truncated = self._truncation == (event.index - 1, log)
+        expected = _replay_epochs(log.entries, () if was_truncated else event.epochs_)
         # After a leader has resumed an old epoch, epochs can go back in a log, and Kafka's cache drops entries.
         if rows != expected and self._has_resumed_epoch(event):
             self.skip(LOG_STATE, RESUMED_EPOCH)

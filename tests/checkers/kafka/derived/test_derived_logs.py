@@ -49,6 +49,14 @@ def test_a_truncation_leaves_no_epoch_without_records(epochs: list[list[int]], i
     assert broken(history, what="log", epochs=epochs) == ["LogStateMatchesLog"] * is_wrong
 
 
+def test_the_truncation_of_another_log_leaves_an_epoch_without_records() -> None:
+    history = two_epochs()
+    history.about("log-append", 2, {"base_offset": 0, "records": ["a"], "role": "follower"}, leader_epoch=0)
+    history.ends[2] = 1
+    history.truncates(2, 0, epoch=2)
+    assert broken(history, what="log", epochs=[[0, 0], [1, 2], [4, 3]]) == []
+
+
 def test_a_checkpoint_that_lacks_an_epoch_of_the_cache() -> None:
     assert broken(two_epochs(), what="log", epochs=[[0, 0], [1, 2]], checkpoint=[[0, 0]]) == ["LogStateMatchesLog"]
 
