@@ -1,6 +1,6 @@
 """The coordinator's state of a consumer group (ConsumerGroup): its records, two indexes, and its members' timers.
 
-Only the replay of a record changes the tables (`ConsumerGroupStore`).
+After the load, only the replay of a record changes the tables (`ConsumerGroupStore`).
 """
 
 from collections.abc import Iterable
@@ -13,6 +13,8 @@ from fencepost.model.protocol.consumer_group import TopicIdPartition
 
 #: A new group has this epoch, so that no member has the epoch of a join.
 _NEW_GROUP, _NO_TARGET = records.GroupEpoch(1), records.TargetEpoch(1)
+#: What a member has in place of a record that the load did not find.
+_NO_METADATA, _NO_ASSIGNMENT = records.MemberMetadata(), records.CurrentAssignment()
 
 
 def subscribed_topics(member: records.MemberMetadata, existing: Iterable[str]) -> list[str]:
@@ -93,12 +95,22 @@ class ConsumerGroup:
             else "Reconciling"
         )
 
+    def complete_members(self) -> None:
+        """Give each loaded member both rows. In Kafka, either record creates the member (getOrMaybeCreateMember).
+
+        One is missing if compaction has removed it, and the log has lost the record that replaced it.
+        """
+        for member_id in (*self.members, *self.current):
+            self.members.setdefault(member_id, _NO_METADATA)
+            self.current.setdefault(member_id, _NO_ASSIGNMENT)
+
     def records(self) -> dict[records.ConsumerKey, object]:
         """Return the last record of each key."""
         return {
             records.ConsumerKey(self.group_id, table, member_id): value
             for table, rows in self.tables.items()
             for member_id, value in sorted(rows.items())
+            if value is not _NO_METADATA and value is not _NO_ASSIGNMENT
         }
 
     def target_of(self, member_id: str) -> tuple[TopicIdPartition, ...]:

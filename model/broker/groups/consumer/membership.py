@@ -294,12 +294,11 @@ class ConsumerMembership(ConsumerGroupStore):
     def on_loaded(self, shard: GroupPartition) -> None:
         """Give each member a whole session, and a whole rebalance timeout if it is revoking."""
         for group in shard.consumer_groups.values():
+            group.complete_members()
             self.observe_group(shard, group, "load", None)
             for member_id in group.members:
-                # As in Kafka, if the load has missed the member's assignment.
-                current = group.current.setdefault(member_id, records.CurrentAssignment())
                 self.begin_session(shard, group, member_id)
-                self.set_rebalance_timer(shard, group, member_id, self.is_revoking(current))
+                self.set_rebalance_timer(shard, group, member_id, self.is_revoking(group.current[member_id]))
 
     def is_revoking(self, current: records.CurrentAssignment) -> bool:
         """Return whether a loaded member has partitions to revoke. A static member that has left has none."""

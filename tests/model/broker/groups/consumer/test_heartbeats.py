@@ -151,6 +151,23 @@ def test_a_classic_group_is_upgraded_if_the_settings_allow(settings, error):
     assert broker.heartbeat(classic, 1).error == (None if error else errors.REBALANCE_IN_PROGRESS)
 
 
+@pytest.mark.parametrize("table", ["member", "current"])
+def test_either_record_of_a_member_creates_it(table):
+    """Compaction and a loss have taken the other one. The member expires like any other."""
+    broker = started()
+    beat(broker, "a", 0)
+    broker.log.records[:] = [
+        one._replace(key=one.key._replace(table="target"), value=None) if one.key.table == table else one
+        for one in broker.log.records
+    ]
+    fail_over(broker)
+    ((_, group),) = broker.coordinator.served()
+    assert members(broker) == {"a": 2 if table == "member" else 0}
+    assert table not in [key.table for key in group.records()]
+    broker.run(2 * SESSION_US)
+    assert (members(broker), group.held) == ({}, {})
+
+
 def test_a_downgraded_group_is_loaded_as_a_classic_one():
     broker = started()
     (classic,) = broker.form_group(None)
