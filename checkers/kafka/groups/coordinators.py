@@ -6,6 +6,10 @@ coordinator. `ReplayEqualsMemory` and `DecidedBeforeUsed` carry these rules acro
 *ValidPartitionEpoch.* Example: m1 is revoking orders-0 when a new target returns it. The index then loses the
 partition, so the coordinator could give it to m2 as well (KAFKA-16147).
 
+*LegalTargetAssignment*, *ValidPartitionEpoch*, *ValidStableGroupState*, *OneOwnerPerEpoch*, *EpochsMonotone.* A finding
+is an expected loss if compaction has removed a record of that group, and an expected loss took the record that replaced
+it. That ends when the coordinator has the group stable or empty, and correct.
+
 *NoSpuriousMemberFencing.* Example: the response to a static member's join is lost. Its retry gets
 UNRELEASED_INSTANCE_ID, which is fatal, although the member itself holds the instance id.
 """
@@ -14,6 +18,7 @@ from collections.abc import Sequence
 from typing import Any, Literal, NamedTuple
 
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.groups.rules import (
     LEGAL_TARGET,
@@ -24,6 +29,7 @@ from fencepost.checkers.kafka.groups.rules import (
     SPURIOUS,
     STABLE_STATE,
 )
+from fencepost.checkers.kafka.groups.torn_groups import TornGroups
 from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE
 from fencepost.checkers.kafka.promises.decisions import DECIDED
@@ -73,6 +79,13 @@ class ConsumerGroupStates(BaseChecker):
         #: (coordinator, group) -> its last snapshot; -> partition -> its last holder
         self._groups: dict[tuple[int | None, str | None], ev.ConsumerGroupChanged] = {}
         self._owners: dict[tuple[int | None, str | None], dict[str, _Owner]] = {}
+        self._torn = TornGroups(state)
+        #: The last snapshot that broke a rule.
+        self._last_wrong: ev.ConsumerGroupChanged | None = None
+
+    @handles()
+    def _on_loaded(self, event: ev.CoordinatorLoaded) -> None:
+        self._torn.note_load(event)
 
     @handles()
     def _on_partition(self, event: ev.CoordinatorLoading | ev.CoordinatorUnloaded) -> None:
@@ -104,13 +117,25 @@ class ConsumerGroupStates(BaseChecker):
         self._check_target(group)
         self._check_held(group)
         self._check_epochs(group, before)
+        self._check_reconciled(group)
+        is_in_order = group.state in ("Stable", "Empty") and self._last_wrong is not group
+        if is_in_order and self._torn.note_repair(group):
+            self._owners[key] = {}
         self._check_owners(group, self._owners[key])
+
+    def _report_state(
+        self, rule: Rule, message: str, group: ev.ConsumerGroupChanged, others: Sequence[int] = ()
+    ) -> None:
+        self._last_wrong = group
+        self.report(rule, message, group, others, cause=self._torn.cause(group))
+
+    def _check_reconciled(self, group: ev.ConsumerGroupChanged) -> None:
         for name, member in group.members.items():
             is_reconciled = member["state"] == "STABLE" and member["epoch"] == group.group_epoch
             if (is_reconciled or group.state == "Stable") and (
                 not is_reconciled or member["revoking"] or sorted(member["assigned"]) != sorted(member["target"])
             ):
-                self.report(
+                self._report_state(
                     STABLE_STATE,
                     f"{_subject(group)} counts member {name} as reconciled. But it is {member['state']} in "
                     f"epoch {member['epoch']} with {member['assigned']}, and its target is {member['target']}",
@@ -124,7 +149,7 @@ class ConsumerGroupStates(BaseChecker):
         for partition in sorted({*given, *(expected or ())}):
             owners = given.get(partition, [])
             if len(owners) > 1 or (expected is not None and not (owners and owners[0] in expected.get(partition, ()))):
-                self.report(
+                self._report_state(
                     LEGAL_TARGET,
                     f"{_subject(group)} has a target that gives {partition} to {owners or 'no member'}. It "
                     f"should go to one of its subscribers {_subscribers(group).get(partition, [])}",
@@ -135,7 +160,7 @@ class ConsumerGroupStates(BaseChecker):
         holders = _members_by_partition(group, "assigned", "revoking")
         for partition in sorted({*holders, *group.held}):
             if holders.get(partition) != [group.held.get(partition)]:
-                self.report(
+                self._report_state(
                     PARTITION_EPOCH,
                     f"{_subject(group)} has {partition} held by {holders.get(partition, 'no member')}, "
                     f"but its index of held partitions names {group.held.get(partition, 'no member')}",
@@ -154,9 +179,9 @@ class ConsumerGroupStates(BaseChecker):
                 epochs[f"the epoch of member {name}"] = former, member["epoch"], group.assignment_epoch
         for what, (former, epoch, highest) in epochs.items():
             if epoch > highest:
-                self.report(MONOTONE, f"{_subject(group)} has {what} {epoch}, which exceeds {highest}", group)
+                self._report_state(MONOTONE, f"{_subject(group)} has {what} {epoch}, which exceeds {highest}", group)
             elif epoch < former:
-                self.report(
+                self._report_state(
                     MONOTONE,
                     f"{_subject(group)} lowered {what} from {former} to {epoch}",
                     group,
@@ -172,7 +197,7 @@ class ConsumerGroupStates(BaseChecker):
                     owners[partition] = last._replace(last_epoch=max(last.last_epoch, epoch))
                     continue
                 if last is not None and epoch <= last.last_epoch:
-                    self.report(
+                    self._report_state(
                         ONE_OWNER,
                         f"{_subject(group)} gave {partition} to {name} in epoch {epoch}, but {last.name} has "
                         f"held it in epoch {last.last_epoch}",
@@ -261,6 +286,7 @@ class ConsumerGroupStates(BaseChecker):
                     f"{accepted} for {partition}, but {owner.name} has received that partition since",
                     event,
                     (owner.event,),
+                    cause=self._torn.cause(group),
                 )
             elif owner is not None and epoch < owner.first_epoch:
                 self.report(
@@ -269,6 +295,7 @@ class ConsumerGroupStates(BaseChecker):
                     f"{owner.first_epoch}",
                     event,
                     (owner.event,),
+                    cause=self._torn.cause(group),
                 )
 
     @handles()
