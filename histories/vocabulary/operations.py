@@ -57,13 +57,17 @@ class Produce(KeyedOperation, f="produce", key="partition"):
 
 
 class Poll(Read, f="poll"):
-    """Real clients have an instance. `ok` adds the records of each partition, the consumer and its partitions."""
+    """Real clients have an instance. `ok` adds the records of each partition, the consumer and its partitions.
+
+    unreached has those whose leader was unknown or did not answer.
+    """
 
     group: str | None = None
     instance: str | None = None
     records: Mapping[str, Records] = SOME
     consumer: str | None = None
     partitions: Sequence[str] | None = None
+    unreached: Sequence[str] = ()
     busy_us: int = 0
 
 

@@ -35,10 +35,11 @@ class PollFetches:
 
     left: the number of unanswered fetches.
     positions, epochs, records: the results so far.
+    unreached: the partitions whose leader is unknown or did not answer.
     held: the member's positions at the start of the poll.
     """
 
-    __slots__ = ("epochs", "held", "left", "member", "operation", "positions", "records")
+    __slots__ = ("epochs", "held", "left", "member", "operation", "positions", "records", "unreached")
 
     def __init__(self, operation: Operation, member: Membership, left: int) -> None:
         self.operation = operation
@@ -48,6 +49,7 @@ class PollFetches:
         self.positions: dict[TopicPartition, int] = {}
         self.epochs: dict[TopicPartition, int] = {}
         self.records: dict[str, list[list[object]]] = {}
+        self.unreached: list[TopicPartition] = []
 
 
 class Consumer:
@@ -200,6 +202,7 @@ class Consumer:
             client.ask_metadata(self._fetch, operation, member, False)
             return
         fetches = PollFetches(operation, member, len(known))
+        fetches.unreached += [tp for tp, leader, _ in leaders if leader < 0]
         if not known:
             self.finish(fetches)
         for tp, leader, epoch in known:
@@ -219,6 +222,8 @@ class Consumer:
         fetches: PollFetches,
         tp: TopicPartition,
     ) -> None:
+        if response is None:
+            fetches.unreached.append(tp)
         if response is None or response.error is not None:
             self._client.metadata.forget_leader(*tp)
             fetches.left -= 1
@@ -255,6 +260,8 @@ class Consumer:
         self, response: FetchResponse | None, fetches: PollFetches, tp: TopicPartition, position: int
     ) -> None:
         fetches.left -= 1
+        if response is None:
+            fetches.unreached.append(tp)
         error = errors.DISCONNECTED if response is None else response.error
         if response is None or (error is not None and error != errors.OFFSET_OUT_OF_RANGE):
             if error not in (errors.TOPIC_AUTHORIZATION_FAILED, errors.OFFSET_NOT_AVAILABLE):
@@ -284,6 +291,8 @@ class Consumer:
             self.read_epochs.note_read(tp, epoch)
         client.busy_until_us = client.now_us + operation.data.get("busy_us", 0)
         value: dict[str, Any] = {"records": fetches.records}
+        if fetches.unreached:
+            value["unreached"] = sorted(map(partition_name, fetches.unreached))
         if isinstance(member := fetches.member, ListeningMember):
             value |= {"consumer": member.name, "partitions": list(map(partition_name, member.readable))}
             value |= {"busy_us": operation.data["busy_us"]} if "busy_us" in operation.data else {}

@@ -4,10 +4,10 @@
 target. Example: a consumer never sends a heartbeat again after an error. It is removed, and goes on reading what
 another consumer now owns.
 
-*GroupEventuallyConverges.* A group is reported if it stays wrong, without any change, for a session and a request
-timeout into the second half of the recovery period; or if it is never right after the heal. The workload may go on
-changing the group meanwhile. Time does not count while the application of one of its consumers is busy, or waits in a
-slow operation, or while an ACL denies a request to the group.
+*GroupEventuallyConverges.* A group is reported if it stays wrong, without any change or a new coordinator, for a
+session and a request timeout into the second half of the recovery period; or if it is never right after the heal. The
+workload may go on changing the group meanwhile. Time does not count while the application of one of its consumers is
+busy, or waits in a slow operation, or while an ACL denies a request to the group.
 
 *GroupEventuallyConverges.* A finding is an expected loss if the surviving nodes cannot serve the group's partition of
 __consumer_offsets, or if that partition has lost a record about one of its members, which has heard nothing new since.
@@ -22,7 +22,7 @@ __consumer_offsets, or if that partition has lost a record about one of its memb
 report its partitions.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
@@ -51,6 +51,7 @@ class _Group:
 
     changed: the last event of its coordinators or consumers. busy_until_us: when all its applications poll again.
     looked_us: when it was last checked. snapshot: that of the newest coordinator, if it is a consumer group.
+    loaded_us: when a coordinator last loaded it. joins_us: member id -> its last JoinGroup before the heal.
     unled_since_us: its last snapshot, until a classic generation has a leader that watches the topics.
     is_replaced: a static member of the classic group was replaced without a rebalance.
     is_exempt: it is not checked, because it has consumers that report nothing, or because of a violation.
@@ -59,6 +60,8 @@ class _Group:
     changed: Event
     busy_until_us: int = 0
     looked_us: int = 0
+    loaded_us: int = 0
+    joins_us: dict[str, int] = field(default_factory=dict)
     coordinator_epoch: int = -1
     unled_since_us: int | None = None
     snapshot: ev.ConsumerGroupChanged | None = None
@@ -97,7 +100,7 @@ class Convergence(ConsumerChecker):
             return
         is_end = event.f == "quiet-end" and event.time_us >= heal.time_us + heal.quiet_us
         for name, group in self._groups.items():
-            changed_us = max(group.changed.time_us, group.busy_until_us, heal.time_us)
+            changed_us = max(group.changed.time_us, group.busy_until_us, group.loaded_us, heal.time_us)
             is_quiet = event.time_us >= max(changed_us + self._bound_us, heal.time_us + heal.quiet_us // 2)
             is_due = is_quiet and (is_end or event.time_us >= group.looked_us + _RECHECK_US)
             if group.is_exempt or (group.has_converged and not is_due):
@@ -140,6 +143,18 @@ class Convergence(ConsumerChecker):
         for group in self._groups.values():
             if group.snapshot and group.snapshot.partition == event.key and epoch >= group.coordinator_epoch:
                 group.snapshot, group.coordinator_epoch, group.changed = None, epoch, event
+
+    @handles()
+    def _on_loaded(self, event: ev.CoordinatorLoaded) -> None:
+        """A new coordinator gives every member a whole session, also one whose consumer is gone."""
+        for name, group in self._groups.items():
+            if self.state.metadata.home(OFFSETS_TOPIC, name) == event.key:
+                group.loaded_us = event.time_us
+
+    @handles()
+    def _on_request(self, event: ev.GroupRequest) -> None:
+        if event.api == "join" and self.state.faults.heal is None and event.key in self._groups:
+            self._groups[event.key].joins_us[event.member] = event.time_us
 
     @handles()
     def _on_coordinator(self, event: ev.ConsumerGroupChanged | ev.GroupGeneration | ev.GroupMemberRemoved) -> None:
@@ -205,7 +220,7 @@ class Convergence(ConsumerChecker):
 
     def _problem(self, name: str, group: _Group, now_us: int) -> str | None:
         """Return a clause that says how the group differs from a converged one, or None."""
-        consumers = [one for one in self.consumers_of(name) if self._is_present(one, now_us)]
+        consumers = [one for one in self.consumers_of(name) if self._is_present(one, group, now_us)]
         for consumer in consumers:
             if consumer.status != "joined":
                 return f"{consumer} has not joined"
@@ -232,12 +247,13 @@ class Convergence(ConsumerChecker):
             self.skip(CONVERGES, reason)
         return reason is not None
 
-    def _is_present(self, consumer: Consumer, now_us: int) -> bool:
+    def _is_present(self, consumer: Consumer, group: _Group, now_us: int) -> bool:
         state = consumer.state
         if state is None or consumer.status not in ("subscribed", "joining", "joined"):
             return False
         is_classic_join = consumer.status == "joining" and state.protocol == "classic"
-        return not is_classic_join or now_us - state.time_us > self._join_timeout_us
+        sent_us = max(state.time_us, group.joins_us.get(state.member, 0))  # a retry has its own timeout
+        return not is_classic_join or now_us - sent_us > self._join_timeout_us
 
     def _is_noticed(self, partition: str, group: _Group, consumers: list[Consumer], now_us: int) -> bool:
         """Return whether the group must know the partition. A coordinator looks for it in the consumer protocol."""

@@ -70,8 +70,9 @@ STALE = (
     "FENCED_INSTANCE_ID",
     "STALE_MEMBER_EPOCH",
 )
-#: Preferred elections move coordinators even in a healthy cluster. So this error is ignored if a load ends later.
-LOADING = "COORDINATOR_LOAD_IN_PROGRESS"
+#: Preferred elections move coordinators even in a healthy cluster. So these errors are ignored if a load ends later.
+#: The new coordinator gives the second until it has begun to load.
+LOADING = ("COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR")
 
 
 class Service(NamedTuple):
@@ -125,7 +126,7 @@ class Attempts:
         else:
             self.failed.append(began_us)
             self.error, self.event = error, event.index
-            if error == LOADING:
+            if error in LOADING:
                 self.loading.append(began_us)
 
     def ignore_loading(self, loaded_us: int) -> None:
@@ -154,6 +155,8 @@ class LateOperations(Consumer):
         self._polled: dict[str, Counter[int]] = defaultdict(Counter)
         #: partition -> the number of those polls that fetched it, if consumers report their partitions
         self._read_by_owners: dict[str, int] = {}
+        #: (client, partition) for which a poll was not counted, because it did not reach the leader
+        self._unreached: set[tuple[int, str]] = set()
         #: The clients that poll late, and the partitions from which these polls returned records.
         self._consumers: dict[int, None] = {}
         self._consumed: set[str] = set()
@@ -211,12 +214,16 @@ class LateOperations(Consumer):
         for key, written in self._written.items():
             if written.index > invocation.index or key in self._consumed:
                 continue
+            client = poll.process % self._clients
+            if key in poll.unreached and (client, key) not in self._unreached:
+                self._unreached.add((client, key))
+                continue
             is_held_back = poll.isolation_level == READ_COMMITTED and logs.is_held_back(written, invocation)
             if poll.partitions is not None:
                 could_read = key in poll.partitions and not is_held_back
                 self._read_by_owners[key] = self._read_by_owners.get(key, 0) + could_read
             if poll.partitions is not None or not is_held_back:
-                self._polled[key][poll.process % self._clients] += 1
+                self._polled[key][client] += 1
 
     def unanswered(self) -> Iterator[tuple[str, str, Attempts]]:
         """Yield (operation, key, attempts) where no attempt succeeded."""
@@ -228,7 +235,8 @@ class LateOperations(Consumer):
         """Yield (partition, late write, number of later polls) for subscribed partitions that no poll returned.
 
         Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
-        too. So must its owner, if that is known; `GroupEventuallyConverges` checks that there is one.
+        too. So must its owner, if that is known; `GroupEventuallyConverges` checks that there is one. The first poll
+        that meets a dead connection does not count.
         A `read_committed` poll cannot pass an open transaction; `NoHangingTransaction` checks that it ends.
         """
         for key, written in sorted(self._written.items()):

@@ -44,6 +44,12 @@ def test_a_poll_joins_reads_and_a_commit_names_what_was_read() -> None:
     assert [fetch.current_leader_epoch for fetch in setup.broker.of(FetchRequest)] == [3, 3]
 
 
+def test_a_poll_names_the_partitions_that_it_did_not_reach() -> None:
+    setup = ScriptedClient([consume("poll")])
+    setup.broker.leaders = {"orders": ("orders@1", [(1, 3), (-1, 3)])}
+    assert setup.run_until(SECOND)[-1].value["unreached"] == ["orders-1"]
+
+
 def test_a_new_member_reads_on_from_the_committed_offset() -> None:
     setup = ScriptedClient([consume("poll")])
     setup.broker.committed[("orders", 0)] = 1

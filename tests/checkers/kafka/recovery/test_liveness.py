@@ -335,7 +335,8 @@ def test_a_client_may_learn_once_where_the_leader_is_or_that_its_connection_is_d
 @pytest.mark.parametrize(
     ("loaded", "expected"), [("__consumer_offsets-0", []), ("__consumer_offsets-1", ["CommitEventuallyAccepted"])]
 )
-def test_a_coordinator_may_refuse_during_a_load_that_ends(loaded, expected):
+@pytest.mark.parametrize("error", ["COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR"])
+def test_a_coordinator_may_refuse_during_a_load_that_ends(error, loaded, expected):
     history = healed()
     history.applied(
         1,
@@ -359,9 +360,26 @@ def test_a_coordinator_may_refuse_during_a_load_that_ends(loaded, expected):
         ),
     )
     history.observe("coordinator-loaded", 11, {}, key="__consumer_offsets-0", at_us=15 * SECOND)
-    history.client("invoke", "commit-offsets", "billing", {}, at_us=16 * SECOND)
-    history.client("fail", "commit-offsets", "billing", {}, error="COORDINATOR_LOAD_IN_PROGRESS")
+    for _ in range(2):
+        history.client("invoke", "commit-offsets", "billing", {}, at_us=16 * SECOND)
+        history.client("fail", "commit-offsets", "billing", {}, error=error)
     history.observe("coordinator-loaded", 12, {}, key=loaded, at_us=17 * SECOND)
+    assert rules(history) == expected
+
+
+@pytest.mark.parametrize(
+    ("polls", "expected"),
+    [("..", ["EventuallyConsumed"]), (".x", []), (".x.", ["EventuallyConsumed"]), ("xxx", ["EventuallyConsumed"])],
+)
+def test_a_consumer_may_meet_one_dead_connection(polls, expected):
+    """Every poll is empty. One that is marked x does not reach the leader."""
+    history = healed()
+    history.client("invoke", "subscribe", "billing", {"topics": ["orders"]}, at_us=16 * SECOND)
+    history.client("ok", "subscribe", "billing", {"topics": ["orders"]})
+    produce(history, "ok", None, 17 * SECOND)
+    for poll in polls:
+        history.client("invoke", "poll", None, {})
+        history.client("ok", "poll", None, {"records": {}, "unreached": ["orders-0"] if poll == "x" else []})
     assert rules(history) == expected
 
 

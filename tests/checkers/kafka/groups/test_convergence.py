@@ -1,0 +1,59 @@
+"""When GroupEventuallyConverges begins to count. The faults end at 10 s, and a group has 2 s to converge."""
+
+import pytest
+from checked_history import broken_rules
+from written_history import WrittenHistory
+
+from fencepost.checkers.kafka.groups.convergence import Convergence
+
+SECOND = 1_000_000
+RULE = "GroupEventuallyConverges"
+
+
+def with_consumer(state: str) -> WrittenHistory:
+    """The consumer has been in this state since 1 s. Its JoinGroup may take 12 s."""
+    history = WrittenHistory(
+        reports_rebalances=True,
+        recovery_us={"groups": SECOND, "clients": SECOND},
+        properties={"max.poll.interval.ms": "10000"},
+    )
+    partition = {"topic_id": "o", "partition": 0, "replicas": [11], "isr": [11], "leader": 11}
+    history.applied(
+        1,
+        2,
+        "two",
+        (0, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}),
+        (1, "PartitionRecord", {**partition, "leader_epoch": 0, "partition_epoch": 0}),
+    )
+    history.observe("consumer-state", 1001, consumer_state(state), "g", at_us=SECOND)
+    return history
+
+
+def consumer_state(state: str) -> dict[str, object]:
+    return {"consumer": "0.1", "member": "a", "protocol": "classic", "topics": [], "state": state}
+
+
+def heal(history: WrittenHistory) -> None:
+    history.fault("heal", {"quiet_us": 10 * SECOND}, at_us=10 * SECOND)
+
+
+def rules_at(history: WrittenHistory, second: int) -> list[str]:
+    history.fault("quiet-end", {"nodes": {}}, at_us=second * SECOND)
+    return broken_rules(history.header, history.recorder.events, Convergence)
+
+
+@pytest.mark.parametrize(("member", "second", "expected"), [("a", 20, []), ("a", 22, [RULE]), ("b", 20, [RULE])])
+def test_a_repeated_join_has_its_own_timeout(member, second, expected):
+    history = with_consumer("joining")
+    request = {"request": 1, "api": "join", "member": member, "instance": None}
+    history.observe("group-request", 11, request, "g", at_us=9 * SECOND)
+    heal(history)
+    assert rules_at(history, second) == expected
+
+
+@pytest.mark.parametrize(("loaded", "second", "expected"), [(0, 15, []), (0, 17, [RULE]), (1, 15, [RULE])])
+def test_a_new_coordinator_of_the_group_starts_the_sessions_again(loaded, second, expected):
+    history = with_consumer("subscribed")
+    heal(history)
+    history.observe("coordinator-loaded", 11, {}, f"__consumer_offsets-{loaded}", at_us=14 * SECOND)
+    assert rules_at(history, second) == expected
