@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.function_names import Functions
 from fencepost.checkers.core.decision import VALID, Evidence, decide
+from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.histories.errors import InputError
 from fencepost.histories.escaping import printable
 from fencepost.histories.pairing import Call
@@ -77,6 +78,9 @@ class AnomalyReport:
     impossible_models: list[str] = field(default_factory=list)
     weakest_impossible: list[str] = field(default_factory=list)
     evidence: Evidence = field(default_factory=Evidence)
+
+    def __post_init__(self) -> None:
+        self.verdict = VerdictWord(self.verdict)
 
     def __bool__(self) -> bool:
         """Only a valid history is true, so that `assert report` cannot pass by mistake."""

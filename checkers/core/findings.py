@@ -10,6 +10,7 @@ from fencepost.checkers.core.decision import INVALID as INVALID
 from fencepost.checkers.core.decision import UNKNOWN as UNKNOWN
 from fencepost.checkers.core.decision import VALID as VALID
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.verdict_word import VerdictWord
 
 NOT_APPLICABLE = "not-applicable"
 
@@ -90,7 +91,7 @@ class Result:
     def verdict(self) -> str:
         """This checker's part in the verdict. It follows from the fields, so nothing can overwrite it."""
         if self.counts and not self.crashed:
-            return INVALID
+            return VerdictWord(INVALID)
         if self.gaps:
-            return UNKNOWN
+            return VerdictWord(UNKNOWN)
         return VALID if self.is_applicable else NOT_APPLICABLE

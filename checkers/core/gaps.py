@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 
 class GapKind(StrEnum):
-    """Why a run without violations is not VALID. The values are those of `gaps[].kind` in `--json`."""
+    """Why a run without violations is not VALID. `reported` is what `gaps[].kind` of `--json` has."""
 
     #: The history lacks what a rule needs, such as a final read.
     NOT_CHECKED = "not-checked"
@@ -21,6 +21,16 @@ class GapKind(StrEnum):
     CRASH = "crash"
     #: A stored history is incomplete or was edited.
     DAMAGED = "damaged"
+    #: A case of ENVIRONMENT: the simulation fell behind the wall clock.
+    LATE_CLUSTER = "late-cluster"
+    #: A case of NOT_CHECKED: the consumer of a test received no record.
+    NOTHING_RECEIVED = "nothing-received"
+
+    @property
+    def reported(self) -> "GapKind":
+        """The kind itself, or the one of which it is a case."""
+        cases = {GapKind.LATE_CLUSTER: GapKind.ENVIRONMENT, GapKind.NOTHING_RECEIVED: GapKind.NOT_CHECKED}
+        return cases.get(self, self)
 
 
 class Gap(NamedTuple):

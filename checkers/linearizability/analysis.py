@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.core.decision import VALID
+from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.checkers.linearizability.counterexample import Counterexample, count_operations, part_prefix, plain_value
 from fencepost.histories.escaping import printable
 
@@ -57,7 +58,8 @@ class Analysis:
     __slots__ = ("_found", "operations", "verdict")
 
     def __init__(self, verdict: str, operations: int, found: AnalysisDetails | Callable[[], AnalysisDetails]) -> None:
-        self.verdict, self.operations, self._found = verdict, operations, found
+        self.verdict: str = VerdictWord(verdict)
+        self.operations, self._found = operations, found
 
     def __bool__(self) -> bool:
         """Only a valid history is true, so that `assert analysis` cannot pass by mistake."""

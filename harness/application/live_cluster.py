@@ -20,7 +20,15 @@ from fencepost.harness.application.output_tail import LINES
 from fencepost.harness.application.real_supervisor import RealSupervisor
 from fencepost.harness.application.scenarios import SCENARIOS, Occurrence
 from fencepost.harness.application.security import GivenUsers, Security, Users, read_users
-from fencepost.harness.application.topic_access import Data, Headers, Record, Writer, new_record, read_topic
+from fencepost.harness.application.topic_access import (
+    Data,
+    Headers,
+    Record,
+    Writer,
+    new_record,
+    read_topic,
+    why_unknown,
+)
 from fencepost.harness.application.verdict import ApplicationResult, check_application
 from fencepost.harness.application.watch import ProgressWatch
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -126,6 +134,8 @@ class LiveCluster:
         self._writer = Writer(self.server)
         self._supervisors: list[Supervisor] = []
         self._has_ended = False
+        #: The topics for which `records` has returned nothing.
+        self._found_empty: set[str] = set()
 
     def _open(self, users: Users, tls: bool, client_certs: bool, hosts: tuple[str, str]) -> None:
         """Make the certificates and the control port. If that fails, the server's sockets are closed too."""
@@ -246,13 +256,24 @@ class LiveCluster:
         )
 
     def records(self, topic: str) -> list[Record]:
-        """Return the committed records, partition after partition; none if the topic does not exist yet.
+        """Return the committed records, partition after partition.
 
         Each has `key`, `value`, `headers`, `partition` and `offset`. Raises InputError if a leader stays missing.
+        A topic that does not exist yet has none. If it never comes to exist, and no pipeline has it, its name is taken
+        as misspelt: the verdict is UNKNOWN, and a cluster that has stopped raises InputError.
         """
         if self._has_ended:
             recovery.finish(self.server, self.server.execution, self.course)
-        return read_topic(self.server, topic)
+        if not (records := read_topic(self.server, topic)):
+            if self._has_ended and (why := why_unknown(self.server, self.course, topic)):
+                raise InputError(why)
+            self._found_empty.add(topic)
+        return records
+
+    @property
+    def unknown_topics(self) -> list[str]:
+        """A sentence for each topic that `records` was asked for, and that has never existed."""
+        return [why for topic in sorted(self._found_empty) if (why := why_unknown(self.server, self.course, topic))]
 
     # --- the application ----------------------------------------------------------------------------------------------
 
@@ -411,7 +432,8 @@ class LiveCluster:
         course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
 
     def _wire_gaps(self, course: Course) -> list[Gap]:
-        execution, gaps = self.server.execution, [Gap(GapKind.NOT_CHECKED, gap) for gap in self.gaps]
+        execution = self.server.execution
+        gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
         gaps += missed_connections(execution, course)
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
@@ -419,5 +441,5 @@ class LiveCluster:
             gaps += missed_kills(execution, course)
         if (why := load.why_cluster_was_late(execution, course, self.server.lag)) is not None:
             course.doubt = why
-            gaps.append(Gap(GapKind.ENVIRONMENT, why))
+            gaps.append(Gap(GapKind.LATE_CLUSTER, why))
         return gaps

@@ -2,17 +2,15 @@
 
 from collections.abc import Sequence
 
-from fencepost.checkers.core.gaps import Gap
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.course import Course
 from fencepost.harness.application.instances import Supervisor
-from fencepost.harness.application.summary import without_checker
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import Lag
 from fencepost.histories.durations import rough_duration
 
 #: The simulation may stand still for this long at once, and for this share of the run. Clients' timers go on meanwhile.
 _MAX_STALL_US, _MAX_STALLED_SHARE = 2_000_000, 0.25
-_TOO_SLOW = "the machine was too slow to keep time"
 
 
 def why_cluster_was_late(execution: WireExecution, course: Course, lag: Lag) -> str | None:
@@ -21,12 +19,12 @@ def why_cluster_was_late(execution: WireExecution, course: Course, lag: Lag) -> 
     if lag.max_us <= _MAX_STALL_US and lag.skipped_us <= max(_MAX_STALL_US, _MAX_STALLED_SHARE * elapsed_us):
         return None
     stall = f"the cluster stood still for {rough_duration(lag.skipped_us)}; run it again with less load"
-    return f"{_TOO_SLOW}: {stall}"
+    return f"the machine was too slow to keep time: {stall}"
 
 
 def was_only_late(gaps: Sequence[Gap]) -> bool:
     """Return whether a late simulation is the only gap. A stall that it may explain has a gap of its own."""
-    return bool(gaps) and all(without_checker(gap.message).startswith(_TOO_SLOW) for gap in gaps)
+    return bool(gaps) and all(gap.kind == GapKind.LATE_CLUSTER for gap in gaps)
 
 
 def why_processes_were_late(supervisors: Sequence[Supervisor]) -> str | None:

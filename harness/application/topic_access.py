@@ -13,11 +13,13 @@ from functools import partial
 from typing import NamedTuple, TypeVar
 
 from fencepost.harness.application.cluster_server import ClusterServer
+from fencepost.harness.application.course import Course
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
 from fencepost.harness.wire.codec.schemas import error_codes
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
-from fencepost.histories.vocabulary import OWN_CLIENT_ID
+from fencepost.histories.suggestions import nearest
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, LeaderStart
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.nemesis.core.targets import is_topic
 
@@ -139,10 +141,17 @@ class Writer:
         return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
 
 
-def has_topic(server: ClusterServer, topic: str) -> bool:
-    """Return whether the topic exists."""
+def why_unknown(server: ClusterServer, course: Course, topic: str) -> str | None:
+    """Return why the topic's name looks misspelt: it has never existed, and no pipeline has it."""
     with server.locked() as execution:
-        return _partitions(execution, topic) > 0
+        known = {one.key.rpartition("-")[0] for one in execution.recorder.events if isinstance(one, LeaderStart)}
+        known.update(*(broker.image.topics for broker in execution.cluster.running_brokers().values()))
+    known.update(name for pipeline in course.pipelines for side in pipeline for name in side.split(",") if name)
+    if topic in known:
+        return None
+    near = nearest(topic, sorted(known))
+    advice = f"did you mean {near[0]}?" if near else "if it may stay empty, add it to topics="
+    return f"the test read the records of {topic!r:.60}, but there was never such a topic; {advice}"
 
 
 def read_topic(server: ClusterServer, topic: str) -> list[Record]:

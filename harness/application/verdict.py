@@ -18,7 +18,6 @@ from fencepost.harness.application.python_terms import in_python_terms
 from fencepost.harness.application.records import disagreement, keys_of, outputs_of
 from fencepost.harness.report.writing import CheckedRun, write_report
 from fencepost.harness.runs.run import RunResult, finish, report
-from fencepost.harness.runs.verdict_word import VerdictWord
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.terminal import output
@@ -49,7 +48,7 @@ class ApplicationResult:
     @property
     def verdict(self) -> str:
         """`valid`, `invalid` or `unknown`. Only `valid` is true."""
-        return VerdictWord(self._run.verdict)
+        return self._run.verdict
 
     @property
     def events(self) -> Sequence[Event]:

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.checkers.linearizability.check import Engine
 from fencepost.harness.checking.check import CheckRequest, run_check
 from fencepost.harness.runtime import budget
@@ -23,7 +24,7 @@ TIMEOUT_S, MEMORY_BYTES = 60.0, 2 * 1024**3
 class HistoryResult:
     """The result of `check_history`.
 
-    verdict: `valid`, `invalid` or `unknown`.
+    verdict: `valid`, `invalid` or `unknown`. Only `valid` is true.
     evidence: what was checked, what was left out, and any reasons why the verdict cannot be `valid`.
     violations: each violation as plain data.
     data: the full report, as `fencepost check --json` prints it.
@@ -92,6 +93,7 @@ def check_history(
         if not was_frozen:
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
     data["elapsed_s"] = round(time.monotonic() - started_s, 3)
+    data["verdict"] = VerdictWord(data["verdict"])
     return HistoryResult(data["verdict"], Evidence(**data["evidence"]), data["violations"], data)
 
 

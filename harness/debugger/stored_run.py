@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.findings import UNKNOWN
+from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.harness.analysis.causes.trace import Trace
 from fencepost.harness.debugger.checkpoints import Checkpoints
 from fencepost.harness.debugger.cluster_state import ClusterState
@@ -34,7 +35,8 @@ _SLICE_US = 100_000
 class StoredRun:
     """A stored run that can be inspected at any time. `open_run` creates it.
 
-    spec: the run's configuration. header, events: its history. verdict: `valid`, `invalid` or `unknown`.
+    spec: the run's configuration. header, events: its history.
+    verdict: `valid`, `invalid` or `unknown`. Only `valid` is true.
     violations: as in `results.json`, the earliest first. notes: warnings about the files. end_us: the run's end.
     """
 
@@ -48,7 +50,7 @@ class StoredRun:
         crash = results.get("crash")
         if isinstance(crash, dict):
             self.notes.append(f"the model crashed at the end of this run: {crash.get('error')}")
-        self.verdict = str(results.get("verdict", UNKNOWN))
+        self.verdict: str = VerdictWord(results.get("verdict", UNKNOWN))
         self.violations: list[dict[str, Any]] = results.get("violations", [])
         self._crashes = crash is not None
         model = model_of(results)

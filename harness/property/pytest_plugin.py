@@ -11,6 +11,7 @@ import argparse
 import inspect
 import warnings
 from collections.abc import Callable, Generator, Hashable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -99,7 +100,8 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     context.examples, context.notes = examples, None
     calls = _virtual_cluster_calls(item)
     try:
-        yield
+        with _failing_for_lost_assertions(item):
+            yield
     finally:
         context.examples, unread = outer, context.unread.take()
     _fail_for_unread(unread, "The test did not look at this run")
@@ -137,6 +139,22 @@ def pytest_runtest_teardown() -> Generator[None, None, None]:
     _fail_for_unread(context.unread.take(), "A fixture made this run, and no test looked at it")
 
 
+@contextmanager
+def _failing_for_lost_assertions(item: pytest.Item) -> Iterator[None]:
+    """The clients of a `live_cluster` run in threads, tasks and callbacks, whose exceptions do not reach the test."""
+    if _LIVE not in item.stash or not isinstance(item, pytest.Function):
+        yield
+        return
+    from fencepost.harness.virtual.assertions import watching_assertions
+
+    lost: list[str] = []
+    with watching_assertions(lost.append, test=getattr(inspect.unwrap(item.function), "__code__", None)):
+        yield
+    if lost:
+        advice = "An assertion failed, and a thread, a task or a handler hid it. To retry one, catch AssertionError."
+        pytest.fail(f"{lost[0]}\n{advice}", pytrace=False)
+
+
 def _virtual_cluster_calls(item: pytest.Item) -> int | None:
     """Return the calls of `virtual_cluster.run` so far, or None unless the test itself takes that fixture."""
     if not isinstance(item, pytest.Function) or "virtual_cluster" not in inspect.signature(item.obj).parameters:
@@ -153,8 +171,8 @@ def _judge_live_cluster(live: "LiveCluster") -> None:
     from fencepost.harness.application.python_terms import in_python_terms
     from fencepost.harness.property.examples import warn_of
 
-    if live.refusal is not None:
-        pytest.fail(live.refusal, pytrace=False)
+    for why in filter(None, [live.refusal, *live.unknown_topics]):
+        pytest.fail(why, pytrace=False)
     if live.has_unchecked_faults:
         try:
             live.assert_valid()

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from fencepost.checkers.core.decision import VALID, Evidence
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import Conclusion, conclude, injected_faults
 from fencepost.harness.analysis.causes import Causes, Step
@@ -84,6 +85,7 @@ class Deferred(Generic[T]):
 class RunResult:
     """The result of a run.
 
+    verdict: `valid`, `invalid` or `unknown`. Only `valid` is true.
     spec: the complete spec, with the generated faults and workload. digest: the hash of the history.
     kernel_events: the number of callbacks that the scheduler ran.
     stopped_at: the number of events after which `until_failure` stopped the run, or None if it ran to its end.
@@ -112,6 +114,7 @@ class RunResult:
     gaps: "Sequence[Gap]" = ()
 
     def __post_init__(self) -> None:
+        self.verdict = VerdictWord(self.verdict)
         if not vars(self)["digest"]:
             self.digest = partial(digest, self.events)
 
@@ -373,7 +376,7 @@ def verdict_report(
         ],
         "checkers": checkers,
         "evidence": conclusion.evidence.to_json(),
-        "gaps": [{"kind": gap.kind.value, "message": gap.message} for gap in conclusion.gaps],
+        "gaps": [{"kind": gap.kind.reported.value, "message": gap.message} for gap in conclusion.gaps],
     }
 
 

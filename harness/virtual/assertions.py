@@ -1,43 +1,87 @@
-"""Finds the assertions of a test's coroutine that would not fail the test: those swallowed, and those never reached."""
+"""Finds the assertions that would not fail their test: those swallowed, and those never reached."""
 
 import ast
+import asyncio
 import inspect
+import logging
 import os
+import re
 import textwrap
+import threading
 import traceback
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from itertools import takewhile
 from types import CodeType, FrameType, FunctionType
 from typing import Any
 
 from _pytest.assertion import rewrite
+from _pytest.outcomes import Failed
 
 from fencepost.harness.virtual.guest import frames
 
 _LOOPS = (ast.For, ast.AsyncFor, ast.While)
 _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
+_EXPECTS_FAILURE = re.compile(r"(?<!raise )AssertionError")
+#: It calls each task and each callback of an event loop.
+_CALLBACK = asyncio.Handle._run.__code__
 
 
-def watch_assertions(on_failure: Callable[[str], None], outermost: CodeType) -> None:
-    """Report each `assert` of a test module as it fails, since frameworks such as FastStream catch what handlers raise.
+@contextmanager
+def watching_assertions(
+    on_failure: Callable[[str], None], *, outermost: CodeType | None = None, test: CodeType | None = None
+) -> Iterator[None]:
+    """Report the assertions that fail, since frameworks such as FastStream catch what handlers raise.
 
-    One is left alone if a function on its stack names AssertionError, as a retry does. outermost: that stack's end.
+    An `assert` of a test module is reported as it fails, and any other if it is logged or ends a thread. One is left
+    alone if a function on its stack names AssertionError, as a retry does. outermost: the end of that stack.
+    test: an `assert` that this function reaches by plain calls is left alone too, because it gets the exception.
     """
     pytest: Any = rewrite
-    explain = pytest._format_explanation
+    explain, new_record, end_thread = pytest._format_explanation, logging.getLogRecordFactory(), threading.excepthook
 
     def explain_and_report(explanation: str) -> str:
         text: str = explain(explanation)
-        stack = takewhile(lambda frame: frame.f_code is not outermost, frames.callers())
-        own = [frame for frame in stack if frames.is_own(frame.f_code.co_filename)][::-1]
-        if own and not any("AssertionError" in _source(frame.f_code) for frame in own):
-            places = traceback.StackSummary.extract((frame, frame.f_lineno) for frame in own)
-            on_failure("".join([f"AssertionError: {text}\n", *places.format()]).rstrip())
+        stack = list(takewhile(lambda frame: frame.f_code is not outermost, frames.callers()))
+        if test not in takewhile(lambda code: code is not _CALLBACK, (frame.f_code for frame in stack)):
+            _report(on_failure, text, [(frame, frame.f_lineno) for frame in reversed(stack)])
         return text
+
+    def report_and_log(*arguments: Any, **options: Any) -> logging.LogRecord:
+        record = new_record(*arguments, **options)
+        _report_raised(on_failure, record.exc_info[1] if isinstance(record.exc_info, tuple) else None)
+        return record
+
+    def report_and_end_thread(arguments: threading.ExceptHookArgs) -> None:
+        _report_raised(on_failure, arguments.exc_value)
+        end_thread(arguments)
 
     # With a plugin for the assertions that pass, pytest explains those too.
     if not pytest._check_if_assertion_pass_impl():
         pytest._format_explanation = explain_and_report
+    logging.setLogRecordFactory(report_and_log)
+    threading.excepthook = report_and_end_thread
+    try:
+        yield
+    finally:
+        pytest._format_explanation, threading.excepthook = explain, end_thread
+        if logging.getLogRecordFactory() is report_and_log:
+            logging.setLogRecordFactory(new_record)
+
+
+def _report_raised(on_failure: Callable[[str], None], error: BaseException | None) -> None:
+    """Leave out a library's assertions about itself. Those of unittest and of `pytest.fail` are the user's."""
+    if isinstance(error, AssertionError | Failed) and (stack := list(traceback.walk_tb(error.__traceback__))):
+        last = stack[-1][0]
+        is_of_unittest = str(last.f_globals.get("__name__")).startswith("unittest.")
+        if isinstance(error, Failed) or is_of_unittest or frames.is_own(last.f_code.co_filename):
+            _report(on_failure, str(error), stack)
+
+
+def _report(on_failure: Callable[[str], None], text: str, stack: Iterable[tuple[FrameType, int]]) -> None:
+    own = [(frame, line) for frame, line in stack if frames.is_own(frame.f_code.co_filename)]
+    if own and not any(_EXPECTS_FAILURE.search(_source(frame.f_code)) for frame, _ in own):
+        on_failure("".join([f"AssertionError: {text}\n", *traceback.StackSummary.extract(own).format()]).rstrip())
 
 
 def assertion_after(frame: FrameType, line: int) -> str | None:

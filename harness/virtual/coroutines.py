@@ -10,11 +10,11 @@ import pickle
 import sys
 import threading
 import traceback
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
-from fencepost.harness.virtual.assertions import assertion_after, watch_assertions
+from fencepost.harness.virtual.assertions import assertion_after, watching_assertions
 from fencepost.harness.virtual.forks import fork
 from fencepost.harness.virtual.guest import channel, frames, guards, start, unhandled
 from fencepost.harness.virtual.guest.patching import set_attribute
@@ -30,7 +30,7 @@ class Ending(NamedTuple):
 
     error: the names of the exception's classes, or nothing. text: it, and its traceback through the user's own code.
     is_unhandled: the exception has ended another task, a callback or a thread.
-    unreached: FILE:LINE of an assertion before which it was stopped.
+    unreached: FILE:LINE of an assertion before which it was stopped. waiting: of one before which another task was.
     """
 
     value: Any = None
@@ -38,6 +38,7 @@ class Ending(NamedTuple):
     text: str = ""
     is_unhandled: bool = False
     unreached: str | None = None
+    waiting: str | None = None
 
     @property
     def is_assertion(self) -> bool:
@@ -82,36 +83,32 @@ def _tell(ending: Ending) -> None:
 
 
 def _ending(application: Application, servers: str) -> Ending:
-    async def main() -> Any:
+    async def main() -> Ending:
         work: Any = application
         if callable(work):
             work = work(servers) if inspect.signature(work).parameters else work()
         _watch_for_stop(work)
-        return await work
+        return Ending(await work, waiting=_waiting(asyncio.get_running_loop()))
 
     _tell(Ending())  # a new start outdates the end of the last one
     unhandled.on_error.append(lambda error: _tell(_raised(error)._replace(is_unhandled=True)))
-    watch_assertions(lambda text: _tell(Ending(None, ("AssertionError",), text)), _run.__code__)
     try:
-        value = asyncio.run(main())
+        with watching_assertions(lambda text: _tell(Ending(None, ("AssertionError",), text)), outermost=_run.__code__):
+            ending = asyncio.run(main())
     except BaseException as error:
         is_exit = isinstance(error, SystemExit) and not error.code
         return _stopped(traceback.walk_tb(error.__traceback__)) if is_exit else _raised(error)
-    if value is not None and _picklable(value) is None:
+    if (value := ending.value) is not None and _picklable(value) is None:
         return Ending(None, ("TypeError",), f"TypeError: it returned a {type(value).__name__}, which cannot be pickled")
-    return Ending(value)
+    return ending
 
 
 def _watch_for_stop(work: Any) -> None:
     """A signal and `os._exit` leave no traceback, so say before them where the coroutine is."""
-    real_exit = os._exit
+    real_exit, loop = os._exit, asyncio.get_running_loop()
 
     def tell_place() -> None:
-        stack, waiting = [], work
-        while (frame := getattr(waiting, "cr_frame", None)) is not None:
-            stack.append((frame, frame.f_lineno))
-            waiting = waiting.cr_await
-        _tell(_stopped(stack))
+        _tell(_stopped(_stack_of(work))._replace(waiting=_waiting(loop)))
 
     def tell_and_exit(status: int) -> NoReturn:
         if status == 0 and getattr(work, "cr_frame", None) is not None:
@@ -120,6 +117,18 @@ def _watch_for_stop(work: Any) -> None:
 
     unhandled.on_termination.append(tell_place)
     set_attribute(os, "_exit", tell_and_exit)
+
+
+def _stack_of(coroutine: Any) -> Iterator[tuple[FrameType, int]]:
+    while (frame := getattr(coroutine, "cr_frame", None)) is not None:
+        yield frame, frame.f_lineno
+        coroutine = coroutine.cr_await
+
+
+def _waiting(loop: asyncio.AbstractEventLoop) -> str | None:
+    """Return FILE:LINE of an assertion that a task has not reached yet."""
+    places = (_stopped(_stack_of(task.get_coro())).unreached for task in asyncio.all_tasks(loop))
+    return min(filter(None, places), default=None)
 
 
 def _stopped(stack: Iterable[tuple[FrameType, int]]) -> Ending:

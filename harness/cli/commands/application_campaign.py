@@ -117,7 +117,7 @@ def _changed_at() -> dict[str, int]:
 
 def _can_go_on(result: ApplicationResult, series: Series, schedules: Sequence[Schedule]) -> bool:
     """Whether runs with faults can say anything. A busy machine may be less so in the next run."""
-    is_busy = result.verdict == "unknown" and all(gap.kind == GapKind.ENVIRONMENT for gap in result.run.gaps)
+    is_busy = result.verdict == "unknown" and all(gap.kind.reported == GapKind.ENVIRONMENT for gap in result.run.gaps)
     has_steps = bool(schedules or (series.reference.profile and series.reference.profile.points))
     return has_steps and (result.verdict == "valid" or (is_busy and not series.plan.needs_baseline))
 

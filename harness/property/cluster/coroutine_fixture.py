@@ -3,7 +3,6 @@
 import inspect
 import pickle
 import sys
-import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -19,12 +18,11 @@ from fencepost.harness.application.instances import Command
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.plan import Plan, Run, Time
 from fencepost.harness.application.python_terms import in_python_terms
-from fencepost.harness.application.summary import without_checker
-from fencepost.harness.application.topic_access import Record, has_topic
+from fencepost.harness.application.topic_access import Record, why_unknown
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
 from fencepost.harness.property.cluster.unread_topics import unread_topics
-from fencepost.harness.property.context import FencepostWarning, context
+from fencepost.harness.property.context import context
 from fencepost.harness.property.examples import defer, note_tested, warn_of
 from fencepost.harness.property.strategies.applications import application_faults
 from fencepost.harness.property.untraced import untraced
@@ -36,7 +34,7 @@ from fencepost.harness.virtual.supervisor import Launcher
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
 
-_RUNS = "the runs of virtual_cluster"
+_RUNS, _RECORDS = "the runs of virtual_cluster", "the records of a topic"
 _NONE_INJECTED = "the application reached no step at which a generated fault begins"
 _HASHING = (
     "PYTHONHASHSEED is not 0, so another pytest process may order sets differently and get other runs; "
@@ -47,9 +45,7 @@ _NOT_FAILURES = ("UnsatisfiedAssumption", "Skipped", "XFailed")
 
 
 class _TestCluster(VirtualCluster):
-    """The coroutine's assertions count like `--verify`. unread: the gaps about consumers that got no record."""
-
-    unread: Sequence[str] = ()
+    """The coroutine's assertions count like `--verify`."""
 
     @property
     def endings(self) -> dict[int, Ending]:
@@ -72,9 +68,11 @@ class _TestCluster(VirtualCluster):
             elif ending.unreached is not None:
                 words = f"the coroutine was stopped before its assertion at {ending.unreached}; assert after `run`"
                 self.course.gaps.append(Gap(GapKind.NOT_CHECKED, words))
+            elif ending.waiting is not None:
+                self.course.notes.append(f"a task was stopped before its assertion at {ending.waiting}; await it")
         if not self.course.failures:
-            self.unread, notes = unread_topics(self.server.execution.recorder.events)
-            self.course.gaps += [Gap(GapKind.NOT_CHECKED, words) for words in self.unread]
+            unread, notes = unread_topics(self.server.execution.recorder.events)
+            self.course.gaps += [Gap(GapKind.NOTHING_RECEIVED, words) for words in unread]
             self.course.notes += notes
 
 
@@ -105,10 +103,15 @@ class CoroutineRun:
     _cluster: VirtualCluster
 
     def records(self, topic: str) -> list[Record]:
-        """Return the committed records, partition after partition. Warns if the topic does not exist."""
-        if not has_topic(self._cluster.server, topic):
-            words = f"there is no topic {topic!r}, so it has no records; if it may stay empty, add it to topics="
-            warnings.warn(words, FencepostWarning, stacklevel=2)
+        """Return the committed records, partition after partition.
+
+        Raises InputError if the topic has never existed, and no pipeline has it. Under Hypothesis, the test fails only
+        if that is so in every example.
+        """
+        if (why := why_unknown(self._cluster.server, self._cluster.course, topic)) is None:
+            note_tested((_RECORDS, topic))
+        elif defer((_RECORDS, topic), why):
+            return []
         return self._cluster.records(topic)
 
     def assert_valid(self) -> Self:
@@ -175,7 +178,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     for ending in endings.values():
         if ending.value is not None and not set(ending.error).isdisjoint(_NOT_FAILURES):
             raise ending.value
-    if any(ending.error for ending in endings.values()) or not _passes(run, result, cluster.unread):
+    if any(ending.error for ending in endings.values()) or not _passes(run, result, cluster.course.gaps):
         errors = [ending.text for ending in endings.values() if ending.error]
         raise AssertionError(
             "\n".join(
@@ -186,15 +189,16 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 
 
-def _passes(run: Run, result: ApplicationResult, unread: Sequence[str]) -> bool:
+def _passes(run: Run, result: ApplicationResult, own_gaps: Sequence[Gap]) -> bool:
     """An example is set aside if no generated fault has begun, or a consumer got nothing. The test fails if all are."""
     is_generated = bool(run.faults) and all(isinstance(one, dict) and "draws" in one for one in run.faults)
     has_no_fault = is_generated and not injected_faults(result.events)
+    unread = [gap.message for gap in own_gaps if gap.kind == GapKind.NOTHING_RECEIVED]
     if not (has_no_fault or unread):
         note_tested(_RUNS)
         return result.verdict == "valid"
     is_clean = result.verdict != "invalid" and all(
-        (has_no_fault and gap.kind == GapKind.FAULT_MISSED) or without_checker(gap.message) in unread
+        (has_no_fault and gap.kind == GapKind.FAULT_MISSED) or gap.kind == GapKind.NOTHING_RECEIVED
         for gap in result.run.gaps
     )
     return is_clean and defer(_RUNS, unread[0] if unread else _NONE_INJECTED)

@@ -23,7 +23,6 @@ from fencepost.harness.property.strategies.faults import GeneratedFaults
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runs.run import RunResult, report, run
-from fencepost.harness.runs.verdict_word import VerdictWord
 from fencepost.harness.simulation.operations.reading import read_written
 from fencepost.harness.simulation.spec import TRANSACTIONS, RunSpec, uses_transactions, with_required_quorum
 from fencepost.harness.terminal.notes import checker_notes, expected_losses
@@ -76,7 +75,7 @@ class ClusterRun:
     @property
     def verdict(self) -> str:
         """`valid`, `invalid` or `unknown`. Only `valid` is true."""
-        return VerdictWord(self.result.verdict)
+        return self.result.verdict
 
     @property
     def events(self) -> tuple[Event, ...]:

@@ -175,9 +175,10 @@ def test_a_run_whose_cluster_stood_still_is_repeated_once(fencepost: Command, la
 
 
 def test_a_stall_on_a_late_cluster_is_no_reason_to_repeat() -> None:
-    late = Gap(GapKind.ENVIRONMENT, "the machine was too slow to keep time: the cluster stood still for 3 s")
+    late = Gap(GapKind.LATE_CLUSTER, "the machine was too slow to keep time: the cluster stood still for 3 s")
     stall = Gap(GapKind.ENVIRONMENT, f"client-library: the producer did not go on, but {late.message}")
     assert [load.was_only_late(gaps) for gaps in ([late], [late, stall], [])] == [True, False, False]
+    assert late.kind.reported == stall.kind.reported == "environment"
 
 
 def test_a_command_that_ends_before_its_feed_is_unknown(fencepost: Command) -> None:

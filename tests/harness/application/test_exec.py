@@ -187,18 +187,31 @@ def test_a_brokers_file_is_used_without_its_secrets(fencepost: Command) -> None:
 
 
 @pytest.mark.soak
-def test_a_test_with_faults_is_checked_although_it_does_not_ask(tmp_path: Path) -> None:
+def test_a_test_is_checked_although_it_does_not_ask(tmp_path: Path) -> None:
     out = run_pytest(
         tmp_path,
         """
+from concurrent.futures import ThreadPoolExecutor
+
 def test_silent(live_cluster):
     live_cluster.inject("lost-ack")
+
+def test_misspelt(live_cluster):
+    for record in live_cluster.records("ordres"):
+        assert record.value
+
+def test_in_a_thread(live_cluster):
+    def check():
+        assert not live_cluster
+    with ThreadPoolExecutor() as threads:
+        threads.submit(check)
 
 def test_without_faults(live_cluster):
     pass
 """,
     ).stdout
-    assert all(words in out for words in ("1 failed, 1 passed", "the scenario lost-ack did not happen"))
+    said = ("3 failed, 1 passed", "the scenario lost-ack did not happen", "never such a topic", "a handler hid it")
+    assert all(words in out for words in said), out
 
 
 def test_typed_faults() -> None:

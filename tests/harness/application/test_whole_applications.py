@@ -253,6 +253,7 @@ def test_own_records_survive_faults_and_are_not_the_applications() -> None:
             "lost-ack",
             {"kind": "reset", "at_point": {"point": "sent:ProduceResponse"}, "target": "here", "others": "clients"},
         )
+        assert cluster.records("new") == cluster.records("ordres") == []
         cluster.produce("orders", "one", key="a", headers={"trace": b"7"}, partition=1)
         cluster.produce_many("new", map(str, range(1500)))
         assert cluster.records("orders") == [(b"a", b"one", [("trace", b"7")], 1, 0)]
@@ -261,7 +262,12 @@ def test_own_records_survive_faults_and_are_not_the_applications() -> None:
         with pytest.raises(InputError, match="MESSAGE_TOO_LARGE"):
             cluster.produce("orders", bytes(2_000_000))
     gaps = " ".join(cluster.result().data["evidence"]["gaps"])
-    assert all(words in gaps for words in ("never connected", "lost-ack did not happen"))
+    assert all(
+        words in gaps for words in ("never connected", "lost-ack did not happen", "'ordres', but there was never")
+    )
+    assert "'new'" not in gaps
+    with pytest.raises(InputError, match="never such a topic; if it may stay empty"):
+        cluster.records("refunds")
     assert [int(record.value) for record in cluster.records("new")] == list(range(1500))
 
 

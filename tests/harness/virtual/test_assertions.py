@@ -1,10 +1,17 @@
-"""Which assertions a function has not reached when it is stopped."""
+"""Which assertions fail without failing the test, and which a function has not reached when it is stopped."""
 
+import asyncio
+import contextlib
+import logging
 import sys
+import threading
+import unittest
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from fencepost.harness.virtual.assertions import assertion_after
+from fencepost.harness.virtual.assertions import assertion_after, watching_assertions
 
 
 def stop(*_: object) -> None:
@@ -80,3 +87,82 @@ def test_a_later_call_counts_if_its_function_asserts(function, lines_below: int 
     assert stopped.value.code == (
         lines_below and f"test_assertions.py:{function.__code__.co_firstlineno + lines_below}"
     )
+
+
+def fail() -> None:
+    check(0)
+
+
+def fail_outside_pytest() -> None:
+    raise AssertionError("no order")
+
+
+def fail_in_unittest() -> None:
+    unittest.TestCase().fail()
+
+
+def fail_in_a_library() -> None:
+    threading.Thread(group="must be None")
+
+
+def in_a_future(work: Callable[[], None]) -> None:
+    with ThreadPoolExecutor() as threads:
+        threads.submit(work)
+
+
+def in_a_thread(work: Callable[[], None]) -> None:
+    (thread := threading.Thread(target=work)).start()
+    thread.join()
+
+
+def in_a_task(work: Callable[[], None]) -> None:
+    async def task() -> None:
+        work()
+
+    async def main() -> None:
+        await asyncio.gather(task(), return_exceptions=True)
+
+    asyncio.run(main())
+
+
+def logged(work: Callable[[], None]) -> None:
+    try:
+        work()
+    except Exception:
+        logging.exception("the handler failed")
+
+
+def polled(work: Callable[[], None]) -> None:
+    with contextlib.suppress(Exception):
+        work()
+
+
+def retried_in_a_future(work: Callable[[], None]) -> None:
+    def retry() -> None:
+        with contextlib.suppress(AssertionError):
+            work()
+
+    in_a_future(retry)
+
+
+@pytest.mark.parametrize(
+    ("caller", "work", "is_lost"),
+    [
+        (in_a_future, fail, True),
+        (in_a_task, fail, True),
+        (in_a_thread, fail_outside_pytest, True),
+        (logged, fail_outside_pytest, True),
+        (logged, fail_in_unittest, True),
+        (logged, fail_in_a_library, False),
+        (in_a_future, check, False),
+        (polled, fail, False),
+        (retried_in_a_future, fail, False),
+    ],
+)
+def test_a_failure_that_the_test_cannot_get_is_reported(caller, work, is_lost: bool, monkeypatch) -> None:
+    monkeypatch.setattr(threading, "excepthook", lambda _: None)
+    lost: list[str] = []
+    with watching_assertions(lost.append, test=sys._getframe().f_code):
+        caller(work)
+    in_a_future(fail)
+    assert [f"in {work.__name__}\n" in text for text in lost] == [True] * is_lost

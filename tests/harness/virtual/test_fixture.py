@@ -43,8 +43,8 @@ def test_a_run_returns_its_value_and_its_records_and_repeats(virtual_cluster) ->
     one, other = (virtual_cluster.run(send, ["lost-ack"], inputs={"orders": ["first"]}) for _ in range(2))
     assert (one.value, len(one.records("orders"))) == (1, 2)
     assert one.result.data["digest"] == other.result.data["digest"]
-    with pytest.warns(FencepostWarning, match="there is no topic 'ordres'"):
-        assert one.records("ordres") == []
+    with pytest.raises(InputError, match=r"'ordres', but there was never such a topic; did you mean orders\?"):
+        one.records("ordres")
 
 
 def test_an_assertion_makes_the_run_invalid(virtual_cluster) -> None:
@@ -110,7 +110,11 @@ def test_a_failure_that_the_coroutine_does_not_raise_fails_the_test(virtual_clus
         virtual_cluster.run(application)
 
 
-def test_failures_that_are_handled_pass(virtual_cluster) -> None:
+def test_failures_that_are_handled_pass_and_a_task_that_still_waits_is_noted(virtual_cluster) -> None:
+    async def check_later() -> None:
+        await asyncio.sleep(600)
+        assert not os.environ
+
     async def application(servers: str) -> None:
         with contextlib.suppress(AssertionError):
             assert not servers
@@ -118,8 +122,12 @@ def test_failures_that_are_handled_pass(virtual_cluster) -> None:
         asyncio.get_running_loop().create_future().set_exception(ConnectionError())
         await send(servers)
         await asyncio.gather(*KEPT, return_exceptions=True)
+        KEPT.append(asyncio.create_task(check_later()))
+        await asyncio.sleep(0)
 
-    assert not virtual_cluster.run(application).result.data["application"]["notes"]
+    with pytest.warns(FencepostWarning):
+        (note,) = virtual_cluster.run(application).result.data["application"]["notes"]
+    assert f"stopped before its assertion at test_fixture.py:{check_later.__code__.co_firstlineno + 2};" in note
 
 
 @pytest.mark.soak
@@ -206,7 +214,7 @@ def test_a_further_topic_that_stays_empty_is_a_warning(virtual_cluster) -> None:
 
 
 @pytest.mark.soak
-def test_one_example_must_get_a_record(tmp_path: Path) -> None:
+def test_one_example_must_get_a_record_and_have_the_topic_that_is_read(tmp_path: Path) -> None:
     source = """
 import aiokafka, pytest
 from hypothesis import given, settings, strategies as st
@@ -223,9 +231,19 @@ def test_orders(virtual_cluster, resets, data):
         async with aiokafka.AIOKafkaConsumer("orders", **options) as consumer:
             await consumer.getmany(timeout_ms=2000)
     virtual_cluster.run(application)
+
+@pytest.mark.parametrize("read", ["ordres", "refunds"])
+@settings(deadline=None)
+@given(written=st.sampled_from(["orders", "refunds"]))
+def test_records(virtual_cluster, read, written):
+    async def application(servers):
+        async with aiokafka.AIOKafkaProducer(bootstrap_servers=servers) as producer:
+            await producer.send_and_wait(written, b"first")
+    for record in virtual_cluster.run(application).records(read):
+        assert record.value == b"first"
 """
     output = run_pytest(tmp_path, source, "-W", "ignore:PYTHONHASHSEED").stdout
-    assert re.findall(r"FAILED \S+::(\S+)", output) == ["test_orders[none]"], output
+    assert re.findall(r"FAILED \S+::(\S+)", output) == ["test_orders[none]", "test_records[ordres]"], output
     assert "no example of this test" in output
 
 
