@@ -139,8 +139,13 @@ def _count_checked(checked: dict[str, int], completion: Event) -> None:
 
 
 def checked_words(checked: Mapping[str, int]) -> str:
-    """Format `Coverage.checked`: "412 records, 30 offset commits, 9 transactions (7 committed, 2 aborted)"."""
-    words = [count(checked.get("records", 0), "record"), count(checked.get("offset_commits", 0), "offset commit")]
+    """Format `Coverage.checked`: "412 records, 30 offset commits, 9 transactions (7 committed, 2 aborted)".
+
+    If no record was written, it gives the `fetched_records`.
+    """
+    written, fetched = checked.get("records", 0), checked.get("fetched_records", 0)
+    records = count(fetched, "fetched record") if fetched and not written else count(written, "record")
+    words = [records, count(checked.get("offset_commits", 0), "offset commit")]
     ends = {name.removeprefix("transactions_"): checked.get(name, 0) for name in _TRANSACTIONS.values()}
     if total := sum(ends.values()):
         shown = [f"{number:,} {end}" for end, number in ends.items() if number or end != "indeterminate"]

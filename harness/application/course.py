@@ -73,6 +73,8 @@ class Course:
     faults_from_us: int | None = None
     #: The names of the requests that it has sent, such as `produce`. It is filled when it has ended.
     used_apis: set[str] = field(default_factory=set)
+    #: The gap that says that it has sent none, or None.
+    not_connected: str | None = None
     #: Why a lack of progress or a failed `--verify` need not be the application's fault, or None.
     doubt: str | None = None
 

@@ -8,6 +8,7 @@ from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.application.cluster_server import ClusterServer
 from fencepost.harness.application.control import SkippedFaultError
 from fencepost.harness.application.course import Course
+from fencepost.harness.application.missed_faults import unknown_partition
 from fencepost.harness.application.profile import timeouts_us_of
 from fencepost.harness.application.scenarios import SCENARIOS, Layout, Occurrence
 from fencepost.harness.schedules.schedule_file import asked
@@ -35,7 +36,8 @@ def inject(server: ClusterServer, course: Course, faults: Sequence[GivenFault]) 
             if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
                 course.refused.add(event.fault)
                 others = "; the other faults were accepted" * (len(faults) > 1)
-                raise SkippedFaultError(f"{event.f} was not injected: {event.error}{others}")
+                why = unknown_partition(execution, (execution.spec.faults or ())[event.fault]) or event.error
+                raise SkippedFaultError(f"{event.f} was not injected: {why}{others}")
 
 
 def _add(execution: WireExecution, course: Course, faults: Sequence[GivenFault], first: int) -> None:

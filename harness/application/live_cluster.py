@@ -15,7 +15,7 @@ from fencepost.harness.application.control import routes_of
 from fencepost.harness.application.control_port import ControlPort
 from fencepost.harness.application.course import Course, Outputs
 from fencepost.harness.application.instances import RUN_DIR, Command, Supervisor
-from fencepost.harness.application.missed_faults import missed_connections, missed_kills
+from fencepost.harness.application.missed_faults import missed_kills, why_not_connected
 from fencepost.harness.application.output_tail import LINES
 from fencepost.harness.application.real_supervisor import RealSupervisor
 from fencepost.harness.application.scenarios import SCENARIOS, Occurrence
@@ -434,7 +434,9 @@ class LiveCluster:
     def _wire_gaps(self, course: Course) -> list[Gap]:
         execution = self.server.execution
         gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
-        gaps += missed_connections(execution, course)
+        course.not_connected = why_not_connected(execution, course)
+        if course.not_connected is not None:
+            gaps.append(Gap(GapKind.NOT_CHECKED, course.not_connected))
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
         elif not any(supervisor.kills for supervisor in self._supervisors):

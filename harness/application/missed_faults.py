@@ -1,13 +1,18 @@
 """Finds the faults and scenarios that did not test the application."""
 
+from collections.abc import Mapping
+from typing import Any
+
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.application.course import Course
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.harness.application.security import why_shut_out
+from fencepost.harness.application.topic_access import partitions_so_far
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.event import FAULT, INVOKE
+from fencepost.histories.suggestions import nearest
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppProduce, EndedEarly
 
 
@@ -32,6 +37,11 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     ]
     others = (unmet & injected).difference(*(indexes for _, indexes in course.scenarios))
     reasons += [f"fault {index} never reached its until" for index in sorted(others) if "draws" not in faults[index]]
+    reasons += [
+        f"fault {index}, {faults[index]['kind']}, was not injected: {why}"
+        for index in sorted(unmet - injected - course.refused)
+        if "draws" not in faults[index] and (why := unknown_partition(execution, faults[index]))
+    ]
     if _has_missed_all_faults(execution, course.first_event):
         reasons.append(
             "all faults had ended before the application connected; let them last longer, or wait for a "
@@ -40,15 +50,32 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
 
 
-def missed_connections(execution: WireExecution, course: Course) -> list[Gap]:
-    """Return a gap if the application could not connect, or never did."""
+def unknown_partition(execution: WireExecution, fault: Mapping[str, Any]) -> str | None:
+    """Return a sentence if the fault names a partition that has never existed."""
+    name = fault.get("target", {}).get("partition") or fault.get("partition")
+    known = sorted(partitions_so_far(execution))
+    if name is None or name in known or name.startswith("__"):
+        return None
+    own = [one for one in known if not one.startswith("__")]
+    near = nearest(name, own)
+    return f"there is no partition {name}; " + (f"did you mean {near[0]}?" if near else "create its topic first")
+
+
+def why_not_connected(execution: WireExecution, course: Course) -> str | None:
+    """Return a sentence if the application could not connect, or never did."""
     if (why := why_shut_out(execution, course.used_apis)) is not None:
-        return [Gap(GapKind.NOT_CHECKED, f"the application could not connect: {why}")]
+        return f"the application could not connect: {why}"
     if course.used_apis:
-        return []
+        return None
     refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
-    advice = "it must use the cluster's bootstrap servers"
-    return [Gap(GapKind.NOT_CHECKED, f"the application never connected{refused}; {advice}")]
+    if course.ended_us is None and course.failures:
+        return "the application never connected, because it was not started"
+    if course.ended_us is None:
+        return f"the application never connected{refused}; it must use the cluster's bootstrap servers"
+    if course.failures and not course.was_stopped:
+        return f"the application had never connected by then{refused}"
+    ended = "" if course.was_stopped else " ended, and had"
+    return f"the application{ended} never connected{refused}; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"
 
 
 def missed_kills(execution: WireExecution, course: Course) -> list[Gap]:

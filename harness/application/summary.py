@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
@@ -16,9 +17,10 @@ from fencepost.histories.plurals import count
 
 #: A run has one of these.
 OWN_CHECKERS = (Application.name, ClientLibrary.name)
-#: The fields of `application` that `totals_words` adds up, each with its name in `Coverage.checked`.
+#: The fields of `application` that `totals_words` adds up, each with its name for `checked_words`.
 TOTALS = {
     "acknowledged": "records",
+    "fetched": "fetched_records",
     "commits": "offset_commits",
     "transactions_committed": "transactions_committed",
     "transactions_aborted": "transactions_aborted",
@@ -61,17 +63,26 @@ def totals_words(runs: Iterable[Mapping[str, Any]]) -> str:
     return checked_words(totals)
 
 
-def add_result(screen: Screen, data: Mapping[str, Any]) -> None:
-    """Add the verdict with its cause, and what was checked."""
-    about, verdict = data["application"], data["verdict"]
+def _telling_gaps(data: Mapping[str, Any]) -> list[str]:
+    """Return the reasons for UNKNOWN, without those that only follow from another."""
+    about = data["application"]
+    if about["unsupported"]:
+        return [about["unsupported"]]
+    if why := about.get("not_connected"):
+        consequences = (GapKind.NOT_CHECKED, GapKind.FAULT_MISSED)
+        return [*(without_checker(gap["message"]) for gap in data["gaps"] if gap["kind"] not in consequences), why]
     # A scenario's own gap says more than that of its faults.
-    gaps = [
+    return [
         without_checker(gap)
         for gap in data["evidence"]["gaps"]
         if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))
     ]
-    # All other gaps follow from that.
-    gaps = [about["unsupported"]] if about["unsupported"] else gaps
+
+
+def add_result(screen: Screen, data: Mapping[str, Any]) -> None:
+    """Add the verdict with its cause, and what was checked."""
+    about, verdict = data["application"], data["verdict"]
+    gaps = _telling_gaps(data)
     shown = {
         "violations": data["violations"] if screen.verbose else shown_violations(data),
         "evidence": {**data["evidence"], "gaps": gaps},
@@ -81,7 +92,7 @@ def add_result(screen: Screen, data: Mapping[str, Any]) -> None:
     add_details(screen, details(data))
     said = {line for line in about["refusals"] if any(line.partition(": ")[2] in gap for gap in gaps)}
     output.add_caveats(screen, verdict, "note", [note for note in about["notes"] if note not in said])
-    with screen.verbose_if(verdict == "invalid"):
+    with screen.verbose_if(verdict == "invalid" or bool(about.get("not_connected"))):
         add_not_checked(screen, [about])
     lost, has_failed = about["unacknowledged_batches"], verdict == "invalid"
     totals = totals_words([about]) + (f"; {count(lost, 'batch')} without acknowledgement" if lost else "")

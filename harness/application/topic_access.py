@@ -141,10 +141,15 @@ class Writer:
         return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
 
 
+def partitions_so_far(execution: WireExecution) -> set[str]:
+    """Return the partitions that have had a leader, also those of deleted topics."""
+    return {one.key for one in execution.recorder.events if isinstance(one, LeaderStart)}
+
+
 def why_unknown(server: ClusterServer, course: Course, topic: str) -> str | None:
     """Return why the topic's name looks misspelt: it has never existed, and no pipeline has it."""
     with server.locked() as execution:
-        known = {one.key.rpartition("-")[0] for one in execution.recorder.events if isinstance(one, LeaderStart)}
+        known = {partition.rpartition("-")[0] for partition in partitions_so_far(execution)}
         known.update(*(broker.image.topics for broker in execution.cluster.running_brokers().values()))
     known.update(name for pipeline in course.pipelines for side in pipeline for name in side.split(",") if name)
     if topic in known:

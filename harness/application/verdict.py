@@ -29,7 +29,7 @@ from fencepost.harness.wire.server import Lag
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.store import RECORDING, RESULTS, RunWriter, read_json
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppEndTransaction, AppProduce
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppEndTransaction, AppFetch, AppProduce
 
 #: The fields of a violation that hold the application's own text.
 _PRIVATE = ("keys", "output")
@@ -155,6 +155,18 @@ def without_records(violation: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in violation.items() if name not in _PRIVATE}
 
 
+def _fetched(events: Sequence[Event]) -> int:
+    """Return the number of different records that the application's consumers got."""
+    batches = {
+        (event.key, base, end)
+        for event in events
+        if isinstance(event, AppFetch) and event.client_id != OWN_CLIENT_ID
+        for name, base, end in event.batches
+        if name is not None
+    }
+    return sum(end - base for _, base, end in batches)
+
+
 def check_application(
     execution: WireExecution, course: Course, lag: Lag, watch: ProgressListener = NO_PROGRESS
 ) -> ApplicationResult:
@@ -201,6 +213,7 @@ def check_application(
         "output": course.output,
         "restarts": course.restarts,
         "acknowledged": sum(event.count_ for event in produces if event.type == OK),
+        "fetched": _fetched(events[course.first_event : course.last_event]),
         "unacknowledged_batches": sum(event.type != OK for event in produces),
         "commits": sum(isinstance(event, AppCommit) and event.type == OK for event in answers),
         "transactions_committed": ends.count(True),
@@ -210,6 +223,7 @@ def check_application(
         "faults_from_us": course.faults_from_us,
         "virtual_time": course.is_virtual,
         "unsupported": course.unsupported,
+        "not_connected": course.not_connected,
         "max_lag_us": lag.max_us,
         "stalled_us": lag.skipped_us,
     }

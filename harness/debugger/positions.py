@@ -10,7 +10,7 @@ from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.sentences import event_sentence, message_sentence
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import Event
 
 _PARTITION_CHANGES = ev.LeaderStart | ev.FollowerStart | ev.IsrChanged | ev.ReplicaStopped | ev.LogTruncate
 _LEADING = ("leader", "leading", "candidate")
@@ -18,7 +18,7 @@ _LEADING = ("leader", "leading", "candidate")
 #: The kinds of event that `next` and `back` accept, in addition to `MESSAGE`.
 KINDS: dict[str, Callable[[Event], bool]] = {
     "event": lambda event: True,
-    "fault": lambda event: event.type == FAULT,
+    "fault": lambda event: isinstance(event, ev.Injected),
     "election": lambda event: (
         isinstance(event, ev.ControllerClaimed | ev.LeaderStart)
         or (isinstance(event, ev.RaftState | ev.ZkState) and event.state in _LEADING)

@@ -164,11 +164,11 @@ def shortened(lines: list[str], what: str, verbose: bool) -> list[str]:
     return [*lines[:MAX_SHOWN], f"and {count(len(lines) - MAX_SHOWN, f'more {what}')} (--verbose shows all)"]
 
 
-def print_check(data: dict[str, Any]) -> None:
+def print_check(data: dict[str, Any], verbose: bool = False, report: Path | None = None) -> None:
     """Print the verdict on a stored run, then how many checkers came to each verdict; name those that object."""
-    add_verdict(screen := Screen(verbose=True), data)
+    add_verdict(screen := Screen(verbose=verbose), data, shown_by="--verbose shows them")
     screen.listed("history", [f"{data['history']}, {count(data['events'], 'event')}"])
-    screen.listed("note", data["notes"], style="yellow")
+    screen.caveats("note", data["notes"], "yellow")
     by_verdict: dict[str, list[str]] = {}
     for checker in data["checkers"]:
         by_verdict.setdefault(checker["verdict"], []).append(checker["checker"])
@@ -177,7 +177,9 @@ def print_check(data: dict[str, Any]) -> None:
         for verdict, names in sorted(by_verdict.items())
     ]
     screen.listed("checkers", [", ".join(each)] if each else [])
-    screen.show()
+    if report is not None:
+        screen.path("report", report)
+    screen.show(data["verdict"])
 
 
 def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, label: str = "") -> None:
@@ -186,8 +188,13 @@ def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, la
     screen.show()
 
 
-def add_verdict(screen: Screen, data: Mapping[str, Any], label: str = "") -> None:
-    """Add the verdict after `label`, then the violations, the reasons for UNKNOWN, and what qualifies the verdict."""
+def add_verdict(
+    screen: Screen, data: Mapping[str, Any], label: str = "", shown_by: str = "results.json has them"
+) -> None:
+    """Add the verdict after `label`, then the violations, the reasons for UNKNOWN, and what qualifies the verdict.
+
+    shown_by: where the user finds all violations.
+    """
     violations, verdict = data["violations"], data["verdict"]
     broken = f"  {joined(rules(violations))}" if violations else ""
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, hang=9)
@@ -197,7 +204,7 @@ def add_verdict(screen: Screen, data: Mapping[str, Any], label: str = "") -> Non
         if screen.verbose or not place:
             add_explanation(screen, violation)
     if len(violations) > 1 and not screen.verbose:
-        screen.listed("in all", [f"{count(len(violations), 'violation')} (results.json has them)"], USEFUL)
+        screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], USEFUL)
     _add_evidence(screen, data)
     add_tolerated(screen, verdict, data["excused"])
     add_unchecked(screen, verdict, data.get("unchecked", ()))

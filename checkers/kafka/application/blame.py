@@ -80,9 +80,15 @@ def reordered(reader: ApplicationReader, early: Stored, passed: Stored) -> str:
 
 
 def skipped(
-    reader: ApplicationReader, inputs: Mapping[str, Stored | None], sinks: list[str]
+    reader: ApplicationReader,
+    inputs: Mapping[str, Stored | None],
+    sinks: list[str],
+    worked_to: Mapping[str | None, int],
 ) -> tuple[str, tuple[int, ...]]:
-    """Explain why these inputs, by their ids, have no output. Also return the events that show it."""
+    """Explain why these inputs, by their ids, have no output. Also return the events that show it.
+
+    worked_to: by partition, the offset of the last input that has an output.
+    """
     name, record = next(iter(inputs.items()))
     tried = [
         send
@@ -106,19 +112,30 @@ def skipped(
         ):
             return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
         return Party.APPLICATION.blamed("the group committed past it, but no consumer had fetched it"), ()
-    # A crash explains the skips only if it also explains the last one of each partition. A filter goes on after it.
-    lasts = {one.send.sent.key: one for one in inputs.values() if one is not None}
-    crash = _crash_after_commit(reader, record)
-    if crash is not None and all(_crash_after_commit(reader, one) for one in lasts.values()):
-        commit, stop = crash
-        return Party.APPLICATION.blamed(
-            f"instance {commit.instance} committed past it at {seconds(commit.time_us)}, and ended before "
-            "it had written the output",
-            "Commit an offset only after its output is stored; auto-commit does not wait for that",
-        ), (commit.index, stop.index)
-    return Party.APPLICATION.blamed(
-        "it fetched the record and went on without an output, and no crash explains that", _NOT_ONE_TO_ONE
-    ), tuple(commit.event.index for commit in _passing_commits(reader, record)[:1])
+    return _after_delivery(reader, [one for one in inputs.values() if one is not None], worked_to)
+
+
+def _after_delivery(
+    reader: ApplicationReader, records: Sequence[Stored], worked_to: Mapping[str | None, int]
+) -> tuple[str, tuple[int, ...]]:
+    """A stop explains the skips only if one also explains the last of each partition. A filter goes on after it."""
+
+    def is_explained(record: Stored) -> bool:
+        is_at_end = reader.facts.was_stopped and record.offset > worked_to.get(record.send.sent.key, -1)
+        return is_at_end or _crash_after_commit(reader, record) is not None
+
+    first, lasts = records[0], {one.send.sent.key: one for one in records}
+    commits = tuple(commit.event.index for commit in _passing_commits(reader, first)[:1])
+    advice = "Commit an offset only after its output is stored; auto-commit does not wait for that"
+    if not all(map(is_explained, (first, *lasts.values()))):
+        why = "it fetched the record and went on without an output, and no crash explains that"
+        return Party.APPLICATION.blamed(why, _NOT_ONE_TO_ONE), commits
+    if (crash := _crash_after_commit(reader, first)) is None:
+        why = "it committed past the record, and had written no output when it was stopped at the end of the run"
+        return Party.APPLICATION.blamed(why, f"{advice}. {_NOT_ONE_TO_ONE}"), commits
+    commit, stop = crash
+    why = f"instance {commit.instance} committed past it at {seconds(commit.time_us)}, and ended before it had written"
+    return Party.APPLICATION.blamed(f"{why} the output", advice), (commit.index, stop.index)
 
 
 def _after_attempt(send: Send, is_outbox: bool) -> str:

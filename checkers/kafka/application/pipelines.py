@@ -226,7 +226,8 @@ class Pipeline:
             )
         if len(passed) <= self._unmatched:
             return None
-        words, events = blame.skipped(self._reader, {name: self._inputs[name][0] for name in passed}, self._sinks)
+        inputs = {name: self._inputs[name][0] for name in passed}
+        words, events = blame.skipped(self._reader, inputs, self._sinks, self._worked_to())
         return self._damage("skipped", "", passed, words, *events)
 
     def _has_expired(self, name: str) -> bool:
@@ -261,12 +262,18 @@ class Pipeline:
             return f"the application never wrote to {self._sink}{wrote}; check the topics of --pipeline"
         return None
 
+    def _worked_to(self) -> Counter[str | None]:
+        """Return the offset of the last input that has an output, by partition."""
+        offsets = Counter[str | None]()
+        for name, inputs in self._inputs.items():
+            for record in filter(None, inputs) if name in self._outputs else ():
+                offsets[record.send.sent.key] = max(offsets[record.send.sent.key], record.offset)
+        return offsets
+
     def _passed(self, missing: list[str]) -> list[str]:
-        facts, reached = self._reader.facts, Counter[str | None]()
-        if not facts.was_stopped or facts.must_catch_up:  # otherwise an earlier input may still be in work
-            for name, inputs in self._inputs.items():
-                for record in filter(None, inputs) if name in self._outputs else ():
-                    reached[record.send.sent.key] = max(reached[record.send.sent.key], record.offset)
+        facts = self._reader.facts
+        may_be_in_work = facts.was_stopped and not facts.must_catch_up
+        reached = Counter[str | None]() if may_be_in_work else self._worked_to()
         for partition in self._reader.of_topics(self._sources):
             if partition.commits:
                 reached[partition.key] = min(commits[-1].offset for commits in partition.commits.values())

@@ -60,7 +60,9 @@ def add_reduced(screen: Screen, one: Reduced) -> None:
     if one.runs > one.repeats or len(one.faults) < one.before:
         effort = f"({count(one.runs, 'run')}, {clock(one.elapsed_s)})"
         part = f", with only {one.part}" if one.part else ""
-        screen.listed("shrunk", [f"{count(one.before, 'fault')} to {len(one.faults)}{part}   {effort}"])
+        before = count(one.before, "fault")
+        size = f"{before} to {len(one.faults)}" if len(one.faults) != one.before else f"still {before}"
+        screen.listed("shrunk", [f"{size}{part}   {effort}"])
         if not one.finished:
             why = "interrupted" if one.interrupted else "the time limit was reached; a larger --budget may help"
             screen.listed("shrunk", [why], style="yellow")

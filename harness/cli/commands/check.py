@@ -39,7 +39,7 @@ _MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
 @Option("--engine", Choice(["auto", "pure", "compiled"]), "The search engine.", "auto")
 @Option("--explain", FLAG, "Print the full counterexample.")
 @Option("--report", PATH, "Write an HTML page that shows the history and its violations.")
-@declared(shared.STRICT.here("For a stored run."), shared.JUNIT, shared.JSON)
+@declared(shared.STRICT.here("For a stored run."), shared.JUNIT, shared.VERBOSE, shared.JSON)
 def check(history: Path | None, report: Path | None, as_json: bool, junit: Path | None, **options: Any) -> int:
     """Check a stored run again, or check any history against a model.
 
@@ -52,6 +52,7 @@ def check(history: Path | None, report: Path | None, as_json: bool, junit: Path 
     may be EDN, JSON Lines, Porcupine's JSON, a Jepsen log, or a file of Plume, PolySI, dbcop or S2. It may be gzipped.
     """
     store, models, no_excuses = options.pop("store"), options.pop("models"), options.pop("no_excuses")
+    verbose = options.pop("verbose")
     if models:
         if junit is not None:
             raise InputError("--junit: cannot be used with --models, which checks nothing")
@@ -66,12 +67,16 @@ def check(history: Path | None, report: Path | None, as_json: bool, junit: Path 
         if no_excuses:
             raise InputError("--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost")
         with memory_error_as_input_error(history):
-            return _check_against_model(history, options, report, as_json, junit)
+            return _check_against_model(
+                history, options | {"explain": options["explain"] or verbose}, report, as_json, junit
+            )
     refuse(options, "use it with --model")
-    return _recheck(chosen_run(history, store), no_excuses, report, as_json, junit)
+    return _recheck(chosen_run(history, store), no_excuses, report, as_json, verbose, junit)
 
 
-def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool, junit: Path | None) -> int:
+def _recheck(
+    history: Path, no_excuses: bool, report: Path | None, as_json: bool, verbose: bool, junit: Path | None
+) -> int:
     from fencepost.harness.report.writing import read_with_results, write_report
     from fencepost.harness.runs import recheck
     from fencepost.harness.terminal import output
@@ -90,8 +95,7 @@ def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool
         if report is not None:
             watch.begin(f"writing the report of {history}")
             write_report(read_with_results(history, data), report)
-    output.print_json(data) if as_json else output.print_check(data)
-    _print_report_path(None if as_json else report)
+    output.print_json(data) if as_json else output.print_check(data, verbose, report)
     replay = output.replay_line(str(history)) if history.is_dir() else typed_command()
     write_junit(junit, "check", lambda: [case_of(str(history), data, replay)])
     return EXIT_CODES[data["verdict"]]
@@ -133,7 +137,8 @@ def _check_against_model(
     if report is not None:
         _write_report(report, history, options, NameMapping(fields, functions), data)
     output.print_json(data) if as_json else check_output.print_result(data, options["explain"])
-    _print_report_path(None if as_json else report)
+    if report is not None and not as_json:
+        say(f"report   {report}")
     lines = (*(data["words"].splitlines() or data["evidence"]["gaps"]), *data["notes"], f"replay: {typed_command()}")
     write_junit(
         junit,
@@ -156,11 +161,6 @@ def _write_report(
             history, data["model"], options["format"], initial=_initial(options["initial"]), names=names
         )
         write_history_report(report, lines_as_checked(request), data)
-
-
-def _print_report_path(report: Path | None) -> None:
-    if report is not None:
-        say(f"report   {report}")
 
 
 def _initial(text: str | None) -> Any:

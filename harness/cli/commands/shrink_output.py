@@ -38,12 +38,15 @@ def progress_callback(watch: ProgressListener) -> Callable[[Shrinker], None]:
 
 
 def sizes(before: Size, after: Size) -> str:
-    """Return "12 faults to 2, 640 operations to 7, 6 nodes to 4, 30 s to 5 s"."""
-    return (
-        f"{count(before.faults, 'fault')} to {after.faults}, {count(before.operations, 'operation')} to "
-        f"{after.operations}, {count(before.nodes, 'node')} to {after.nodes}, {duration(before.duration_us)} to "
-        f"{duration(after.duration_us)}"
-    )
+    """Return "12 faults to 2, 640 operations to 7, 6 nodes to 4, 30 s to 5 s", without what has stayed the same."""
+    changes = [
+        (before.faults != after.faults, f"{count(before.faults, 'fault')} to {after.faults}"),
+        (before.operations != after.operations, f"{count(before.operations, 'operation')} to {after.operations}"),
+        (before.nodes != after.nodes, f"{count(before.nodes, 'node')} to {after.nodes}"),
+        (before.duration_us != after.duration_us, f"{duration(before.duration_us)} to {duration(after.duration_us)}"),
+    ]
+    still = f"still {count(after.faults, 'fault')} and {count(after.operations, 'operation')}"
+    return ", ".join(words for has_changed, words in changes if has_changed) or still
 
 
 def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:

@@ -29,13 +29,24 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
 
 
 def shown_partitions(past: Past, subject: Subject) -> list[str]:
-    """Return the partitions to show. One that a group or a transaction merely uses matters only if it changed hands."""
+    """Return the partitions to show. One that a group or a transaction merely uses is left out if nothing hit it."""
     return [
         one
         for one in subject.partitions
-        if not (subject.has_coordinator and one in subject.further)
-        or len({start.node for start in past.earlier(subject.end, ev.LeaderStart, key=one)}) > 1
+        if not (subject.has_coordinator and one in subject.further) or _may_matter(past, one, subject.end)
     ]
+
+
+def _may_matter(past: Past, partition: str, end: int) -> bool:
+    """A partition must have changed hands. That of a coordinator, whose own panel shows this, must lack records too."""
+    starts = list(past.earlier(end, ev.LeaderStart, key=partition))
+    if len({start.node for start in starts}) < 2:
+        return False
+    return not partition.startswith("__") or any(
+        mark.high_watermark > start.end_offset
+        for start in starts
+        for mark in past.earlier(start.index, ev.HighWatermark, key=partition)
+    )
 
 
 def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[Moment]:

@@ -254,6 +254,9 @@ def test_own_records_survive_faults_and_are_not_the_applications() -> None:
             {"kind": "reset", "at_point": {"point": "sent:ProduceResponse"}, "target": "here", "others": "clients"},
         )
         assert cluster.records("new") == cluster.records("ordres") == []
+        with pytest.raises(InputError, match="there is no partition ordres-0; did you mean orders-0"):
+            cluster.inject("kill leader ordres-0 for 1s")
+        cluster.inject({"kind": "kill", "at": "100ms", "duration": "1s", "target": "leader orders-2"})
         cluster.produce("orders", "one", key="a", headers={"trace": b"7"}, partition=1)
         cluster.produce_many("new", map(str, range(1500)))
         assert cluster.records("orders") == [(b"a", b"one", [("trace", b"7")], 1, 0)]
@@ -265,7 +268,7 @@ def test_own_records_survive_faults_and_are_not_the_applications() -> None:
     assert all(
         words in gaps for words in ("never connected", "lost-ack did not happen", "'ordres', but there was never")
     )
-    assert "'new'" not in gaps
+    assert ("'new'" in gaps, "there is no partition orders-2" in gaps, "ordres-0" in gaps) == (False, True, False)
     with pytest.raises(InputError, match="never such a topic; if it may stay empty"):
         cluster.records("refunds")
     assert [int(record.value) for record in cluster.records("new")] == list(range(1500))

@@ -73,12 +73,20 @@ def test_a_campaign_tells_its_failure_once_and_shrunk(lines):
     out = lines(1, 23, "campaign", *bug, "--seeds", 1, "--jobs", 1, "--budget", "0s")
     assert (out.count("It must refuse this request"), out.count("INVALID"), out.count(" replay fencepost")) == (1, 1, 1)
     assert re.search(r"because .* shrunk .* replay fencepost replay store/\S+-shrunk debug ", out)
+    assert not re.search(r"\b(\d+) (?:faults?|operations?|nodes?) to \1\b", out)
+    assert "EpochFencing" in lines(1, 23, "check")
 
 
 def test_a_valid_application(lines):
     out = lines(0, 10, *virtual("idempotent", "--schedule", "lost-ack"))
     assert "checked 8 records, 0 offset commits" in out
     assert "checked 8 records" in lines(0, 10, "replay")
+
+
+def test_a_program_that_cannot_start_gets_no_advice_about_its_work(lines):
+    out = lines(2, 23, "exec", "--pipeline", "orders:invoices", "--schedule", "lost-ack", "--", "sh", "-c", "exit 3")
+    assert out.startswith("UNKNOWN unknown the command failed: instance 0 exited with code 3 the application had never")
+    assert not re.search("must|scenario|--schedule|not tested", out)
 
 
 def test_a_traceback_in_a_campaign_keeps_its_lines(lines):
@@ -99,6 +107,7 @@ def test_runs_of_the_default_length(lines, mode):
 @pytest.mark.parametrize("bug", ["KAFKA-1211", "KAFKA-13127", "KAFKA-16147", "KIP-380-A"])
 def test_known_bugs(lines, bug):
     assert " because " in lines(1, 23, "bugs", "replay", bug)
+    assert len(lines(1, 23, "check")) < len(lines(1, 5_000, "check", "--verbose"))
     assert lines(0, 23, "shrink", "--budget", "1s", "--jobs", 1).startswith("INVALID")
 
 

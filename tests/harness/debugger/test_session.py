@@ -82,7 +82,7 @@ def test_a_session_starts_at_the_violation_and_why_explains_it(zombie: StoredRun
     assert any(f"{zombie_name(zombie)} became the active controller in epoch 2" in line for line in others)
 
 
-@pytest.mark.parametrize("kind", ["event", "message", "fault", "election", "partition"])
+@pytest.mark.parametrize("kind", ["event", "message", "election", "partition"])
 def test_back_undoes_next(zombie: StoredRun, kind: str) -> None:
     session, ask = session_on(zombie)
     ask("goto 4.5s")
@@ -95,6 +95,12 @@ def test_back_undoes_next(zombie: StoredRun, kind: str) -> None:
     for position in reversed(places[:-1]):
         ask(f"back {kind}")
         assert session.position == position
+
+
+def test_the_heal_and_the_recovery_are_no_faults(zombie: StoredRun) -> None:
+    _, ask = session_on(zombie)
+    ask("goto 10m")
+    assert " was paused (a GC pause) from " in ask("back fault")
 
 
 def test_steps_are_chosen_by_words(zombie: StoredRun) -> None:

@@ -171,7 +171,8 @@ def test_a_shortened_page_keeps_the_transactions_of_the_violation(
 def test_check_writes_a_runs_report_to_the_given_path(command: Command, tmp_path: Path) -> None:
     run, page = FORMAT_1 / "kraft-1", tmp_path / "page.html"
     out = command("check", run, "--report", page)[1]
-    assert (f"report   {page}\n" in out, "  checkers  " in out, "raft-elections" in out) == (True, True, False)
+    assert ["report", str(page)] in map(str.split, out.splitlines())
+    assert ("  checkers  " in out, "raft-elections" in out) == (True, False)
     assert _picture(page)["nodes"]
 
 

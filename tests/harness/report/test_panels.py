@@ -4,6 +4,7 @@ from html import unescape
 from pathlib import Path
 from typing import Any
 
+import pytest
 from browser import opened
 
 from fencepost.harness.report.picture import explained_violations
@@ -169,3 +170,17 @@ def test_a_transaction_has_the_newest_coordinator_even_if_that_wrote_nothing() -
     assert dict(history.panel("app")["rows"])["coordinator"][-1] == ("broker 2, epoch 1", "leads")
     history.add("txn-coordinator-unloaded", 2, stored, {"coordinator_epoch": 1})
     assert dict(history.panel("app")["rows"])["coordinator"][-1] == ("none (last: broker 2, epoch 1)", "")
+
+
+@pytest.mark.parametrize(("end_offset", "panels"), [(3, 1), (2, 2)])
+def test_a_coordinators_log_is_shown_only_if_the_failover_lost_records(end_offset: int, panels: int) -> None:
+    history, stored = _History(), "__consumer_offsets-0"
+    for node in (1, 2):
+        epoch, end = {"leader_epoch": node}, end_offset * (node - 1)
+        history.add("log-opened", node, stored, epoch, end_offset=end, high_watermark=0, log_start_offset=0)
+        history.add("leader-start", node, stored, epoch, isr=[node], replicas=[1, 2], end_offset=end, high_watermark=0)
+        history.add("high-watermark", node, stored, epoch, role="leader", high_watermark=3)
+    history.add("group-generation", 2, "billing", {"generation": 1}, members=[], partition=stored)
+    history.add("group-assignment", 2, "billing", {"generation": 1}, assignment={"a": ["orders-0"]}, partition=stored)
+    (violation,) = explained_violations(HEADER, history.events, [history.violation("billing")])
+    assert [stored in panel["title"] for panel in violation["panels"]] == [False, True][:panels]

@@ -154,6 +154,14 @@ def test_input_that_may_still_be_in_work_is_not_skipped() -> None:
     assert consumer("abc").produce("bc").check(was_stopped=True).verdict == "unknown"
 
 
+@pytest.mark.parametrize(
+    ("outputs", "was_stopped", "is_the_stop"), [("ab", True, True), ("ac", True, False), ("ab", False, False)]
+)
+def test_the_final_stop_explains_only_the_last_inputs(outputs: str, was_stopped: bool, is_the_stop: bool) -> None:
+    (skip,) = consumer("abc").produce(outputs).commit(3).check(was_stopped=was_stopped).violations
+    assert ("when it was stopped" in skip.message, "no crash" in skip.message) == (is_the_stop, not is_the_stop)
+
+
 def test_several_outputs_share_the_inputs() -> None:
     def verdict(dead_letters: str) -> str:
         run = pipeline().produce("ac").produce(dead_letters, to="dlq-0").commit(3)
