@@ -1,6 +1,7 @@
 """`fencepost advise`: which failures lose data or stop a cluster, and which changes help. Every answer is simulated.
 
 `subjects` groups the topics, `layout` reduces the cluster by symmetry, `scenarios` enumerates the failures,
-`scenario_run` simulates one, `table` combines the outcomes into `rows`, and `changes` tries other settings.
+`scenario_run` finds the worst of one's `scripted_run`s, `table` combines the outcomes into `rows`, and `changes`
+tries other settings.
 `obstacles` adds what no simulation shows, `assessment` runs these steps, and `summary` and `screen` say what to do.
 """

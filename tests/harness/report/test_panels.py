@@ -180,7 +180,8 @@ def test_a_coordinators_log_is_shown_only_if_the_failover_lost_records(end_offse
         history.add("log-opened", node, stored, epoch, end_offset=end, high_watermark=0, log_start_offset=0)
         history.add("leader-start", node, stored, epoch, isr=[node], replicas=[1, 2], end_offset=end, high_watermark=0)
         history.add("high-watermark", node, stored, epoch, role="leader", high_watermark=3)
-    history.add("group-generation", 2, "billing", {"generation": 1}, members=[], partition=stored)
-    history.add("group-assignment", 2, "billing", {"generation": 1}, assignment={"a": ["orders-0"]}, partition=stored)
+    history.add("group-generation", 2, "billing", {"generation": 1}, members=[])
+    history.add("tombstone", 2, "billing", {}, partition=stored)
+    history.add("group-assignment", 2, "billing", {"generation": 1}, assignment={"a": ["orders-0"]})
     (violation,) = explained_violations(HEADER, history.events, [history.violation("billing")])
     assert [stored in panel["title"] for panel in violation["panels"]] == [False, True][:panels]
