@@ -43,7 +43,8 @@ def watching_assertions(
     def explain_and_report(explanation: str) -> str:
         text: str = explain(explanation)
         stack = list(takewhile(lambda frame: frame.f_code is not outermost, frames.callers()))
-        if test not in takewhile(lambda code: code is not _CALLBACK, (frame.f_code for frame in stack)):
+        plain_calls = takewhile(lambda frame: frame.f_code is not _CALLBACK, stack)
+        if all(frame.f_code is not test for frame in plain_calls):
             _report(on_failure, text, [(frame, frame.f_lineno) for frame in reversed(stack)])
         return text
 

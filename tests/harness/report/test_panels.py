@@ -181,7 +181,7 @@ def test_a_coordinators_log_is_shown_only_if_the_failover_lost_records(end_offse
         history.add("leader-start", node, stored, epoch, isr=[node], replicas=[1, 2], end_offset=end, high_watermark=0)
         history.add("high-watermark", node, stored, epoch, role="leader", high_watermark=3)
     history.add("group-generation", 2, "billing", {"generation": 1}, members=[])
-    history.add("tombstone", 2, "billing", {}, partition=stored)
+    history.add("offset-expired", 2, "billing", {}, partition=stored)
     history.add("group-assignment", 2, "billing", {"generation": 1}, assignment={"a": ["orders-0"]})
     (violation,) = explained_violations(HEADER, history.events, [history.violation("billing")])
     assert [stored in panel["title"] for panel in violation["panels"]] == [False, True][:panels]
