@@ -106,17 +106,19 @@ class BaseChecker(Consumer):
         *,
         cause: Cause = NO_CAUSE,
         records: Iterable[str] = (),
+        is_on_one_branch: bool = False,
     ) -> None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or an expected loss.
 
         others: the indexes of earlier events that show it. node, key: what it is about; by default the event's.
-        records: as in `Violation`.
+        records: as in `Violation`. is_on_one_branch: as in `Finding`.
         Raises ValueError if the rule is not in `rules`.
         """
         if rule not in self.rules:
             raise ValueError(f"{rule.name} is not in {type(self).__name__}.rules; add it there")
         events = (*sorted({*others, *cause.events} - {event.index}), event.index)
-        decision = self.state.policy.decide(Finding(cause, rule.assumes, events, key or event.key))
+        is_on_one_branch = is_on_one_branch or self.state.branches.spares(key or event.key, min(events))
+        decision = self.state.policy.decide(Finding(cause, rule.assumes, events, key or event.key, is_on_one_branch))
         counts = self.counts if decision.reason is None else self._expected_counts
         counts[rule.name] = counts.get(rule.name, 0) + 1
         if counts[rule.name] > KEPT_PER_RULE:

@@ -52,6 +52,7 @@ class Catastrophes:
 
     A fault that destroys nothing durable changes nothing: a quorum that loses power keeps what it has committed.
     The effect ends when all servers have recovered, unless committed metadata is gone: Kafka cannot get that back.
+    `state.metadata_branches` tells which later findings that loss cannot explain.
     """
 
     def __init__(self, header: dict[str, Any]) -> None:

@@ -9,7 +9,8 @@ sets the ISR and increments the partition epoch. Any `leader` other than -2 also
 The view can lag: a broker may learn of committed metadata before any controller has reported it. So rules compare
 epochs before they compare a broker's state with the view.
 
-If a report contradicts an earlier one (the quorum lost its disks), the view notes that and keeps the earlier one.
+If a report contradicts an earlier one (the quorum lost its disks), the view notes that. It applies the records of
+a new branch (see `metadata_branches`) on top of the forgotten ones, and ignores other contradictions.
 """
 
 from dataclasses import dataclass, field
@@ -17,6 +18,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.state.metadata_branches import MetadataBranches
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import group_partition
 from fencepost.histories.vocabulary import MetadataApplied, RecordFields
@@ -170,7 +172,7 @@ class MetadataView(Consumer):
     removed: topic id -> its removal. created: topic id -> the index of the event that created it.
     registered: index of a `metadata-applied` -> the brokers that registered in its batch.
     contradicted: the index of the first event whose records contradict earlier ones, or None.
-    forgotten: the ids of the topics that are named in such records, or in those that the quorum has forgotten.
+    forgotten: the ids of the older topics that are named in such records, or in those that the quorum has forgotten.
     lowest_min_isr: topic id -> the lowest min.insync.replicas that the topic has had, if the history shows one. The
     lowest value counts, because a broker may not know the latest change.
     highest_min_isr: likewise the highest.
@@ -180,7 +182,8 @@ class MetadataView(Consumer):
     on_zookeeper: broker -> whether it registered with that quorum as a ZooKeeper-mode broker.
     """
 
-    def __init__(self, header: dict[str, Any]) -> None:
+    def __init__(self, header: dict[str, Any], branches: MetadataBranches | None = None) -> None:
+        self._branches = branches
         #: The changes of the last `metadata-applied` (None if there were none), and its new records.
         self.changes: Changes | None = None
         self.new_records: list[tuple[int, str, dict[str, Any]]] = []
@@ -255,16 +258,20 @@ class MetadataView(Consumer):
     def take(self, event: MetadataApplied) -> None:
         """Apply the new records of an event."""
         self.changes, self.new_records = None, []
+        is_branch = self._branches is not None and self._branches.is_new_after_fork(event)
         for offset, kind, fields in event.records:
+            if is_branch or offset >= self.next_offset:
+                self.new_records.append((offset, kind, fields))
             if offset >= self.next_offset:
                 self.next_offset = offset + 1
                 self._records[offset] = (kind, fields)
-                self.new_records.append((offset, kind, fields))
             elif self.contradicted is None and self._records.get(offset, (kind, fields)) != (kind, fields):
                 self.contradicted = event.index
                 self.forgotten.update(old.get("topic_id") for at, (_, old) in self._records.items() if at >= offset)
             if self.contradicted is not None and self._records.get(offset) != (kind, fields):
-                self.forgotten.add(fields.get("topic_id"))
+                topic_id = fields.get("topic_id", "")
+                if self.created.get(topic_id, event.index) < self.contradicted:
+                    self.forgotten.add(topic_id)
         if self.new_records:
             changes = Changes()
             known = [

@@ -7,6 +7,7 @@ from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.exchanges import Exchanges
 from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.ledger import Ledger
+from fencepost.checkers.state.metadata_branches import MetadataBranches
 from fencepost.checkers.state.metadata_view import MetadataView, topic_of
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import TransactionLogs
@@ -22,6 +23,7 @@ class SharedState:
 
     timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
     metadata: the committed brokers, topics and partitions. voters: the voters of the metadata quorum.
+    branches: the metadata log of a quorum that has forgotten committed records.
     ledger: the replicas' logs, and the committed and lost records. faults: what they affect.
     transactions: what clients saw of them. transaction_logs: their records, markers and states in the logs.
     exchanges: the requests to coordinators, and their responses.
@@ -32,7 +34,8 @@ class SharedState:
     def __init__(self, header: dict[str, Any], policy: Policy) -> None:
         self.policy = policy
         self.timeline = Timeline(header)
-        self.metadata = MetadataView(header)
+        self.branches = MetadataBranches(header)
+        self.metadata = MetadataView(header, self.branches)
         self.voters = VoterSets(header)
         self.ledger = Ledger(header, self.metadata, policy, self.voters.can_change)
         self.faults = FaultWindows(self.voters)
@@ -87,5 +90,5 @@ class _Removed:
         raise LookupError(self._message)
 
 
-_PARTS = ("metadata", "voters", "ledger", "faults", "transactions", "transaction_logs", "exchanges")
+_PARTS = ("branches", "metadata", "voters", "ledger", "faults", "transactions", "transaction_logs", "exchanges")
 _BUILT_ON = {"metadata": ("ledger", "transaction_logs"), "ledger": ("transaction_logs",), "voters": ("faults",)}

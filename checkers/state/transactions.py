@@ -14,7 +14,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
 _E = TypeVar("_E", bound=Event, covariant=True)
-_Operation = ev.TransactionalOperation | ev.Produce | ev.Poll | ev.FinalRead | ev.FinalOffsets | ev.ElectLeader
+_Operation = ev.TransactionalOperation | ev.Produce | ev.Poll | ev.FinalRead | ev.FinalOffsets
 
 
 class Call(NamedTuple, Generic[_E]):
@@ -78,7 +78,7 @@ class Transactions(Consumer):
 
     all: the transactions, in the order of their completions. writers: record -> the transaction that sent it.
     plain: the records of plain producers -> their `produce`. initialised: the `init-transactions` that succeeded.
-    final_reads: by partition. final_offsets: by group. unclean: partition -> its first unclean election request.
+    final_reads: by partition. final_offsets: by group.
     timed_out: the last `txn` or `init-transactions` that blocked its client until a timeout.
     """
 
@@ -92,7 +92,6 @@ class Transactions(Consumer):
         self.reads: list[Read] = []
         self.final_reads: dict[str, FinalReadCommitted] = {}
         self.final_offsets: dict[str, Call[ev.FinalOffsets]] = {}
-        self.unclean: dict[str, Event] = {}
         self.timed_out: ev.TransactionalOperation | None = None
         self._open: dict[int | None, Event] = {}
 
@@ -102,8 +101,6 @@ class Transactions(Consumer):
             self._open[event.process] = event
             if isinstance(event, ev.Produce):
                 self.plain.update(dict.fromkeys(event.records, event))
-            elif isinstance(event, ev.ElectLeader) and event.election_type == "unclean":
-                self.unclean.setdefault(event.key, event)
             return
         call = Call(self._open.pop(event.process), event)
         if event.error == "TIMED_OUT" and isinstance(event, ev.TransactionalOperation):

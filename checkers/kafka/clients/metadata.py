@@ -13,7 +13,7 @@ operator, or from a new ZooKeeper-mode controller that finishes a deletion by na
 
 Reads are checked in `metadata.reads`, because a broker answers them from its own metadata image, which may be stale.
 
-*MetadataWritesLinearizable.* Once the quorum has lost committed metadata, later writes are counted as not checked.
+*MetadataWritesLinearizable.* If the quorum forgets committed metadata, its old and its new log are checked separately.
 """
 
 from dataclasses import dataclass
@@ -27,7 +27,6 @@ from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log, SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.checkers.policy.causes import QUORUM_WIPED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
@@ -144,15 +143,21 @@ class ClientMetadata(BaseChecker):
         """Match the records with the clients' writes. Check their order, and the creations and deletions by name."""
         if self._last is None or not self.is_applicable:
             return super().finish()
+        logs = [self._records]
+        if self.state.branches.may_have_forgotten:
+            batches = [{event.index for event in branch} for branch in self.state.branches.all()]
+            logs = [[record for record in self._records if record.committed.index in each] for each in batches]
+        resolved = [self._check_log(log, self._last) for log in logs]
+        self._note_indeterminate(resolved[-1])
+        return super().finish()
+
+    def _check_log(self, records: list[_Record], end: Event) -> int:
+        """Check the records of one log. Return how many of them come from indeterminate writes."""
         appends: list[Operation] = []
         names: dict[str, list[Operation]] = {}
         resolved = 0
         created_us: dict[str, int] = {}
-        contradicted = self.state.metadata.contradicted
-        for record in self._records:
-            if contradicted is not None and record.committed.index >= contradicted:
-                self.skip(self.rules[0], QUORUM_WIPED)
-                continue
+        for record in records:
             found, topic_id = self._interval(record), record.details[0]
             if found is None:
                 if record.f == "delete-topic" and topic_id in created_us:
@@ -170,9 +175,8 @@ class ClientMetadata(BaseChecker):
                 created_us.setdefault(topic_id, call.time_us)
                 change = Operation(call.time_us, ret.time_us, record.f.partition("-")[0], topic_id, None, call.process)
                 names.setdefault(record.key, []).append(change)
-        self._check(appends, names, self._last)
-        self._note_indeterminate(resolved)
-        return super().finish()
+        self._check(appends, names, end)
+        return resolved
 
     def _interval(self, record: _Record) -> tuple[Event, Event, bool] | None:
         """Return the two events between which the record was written, and whether its write is indeterminate."""
@@ -212,6 +216,8 @@ class ClientMetadata(BaseChecker):
     def _report(self, counterexample: Counterexample, what: str, end: Event) -> None:
         operation = counterexample.operation
         description = operation.argument if operation.f == "append" else f"{operation.f} of {operation.argument}"
+        if not self.is_new(what, description, operation.call):
+            return
         events = [
             event.index
             for writes in self._writes.values()
@@ -228,6 +234,7 @@ class ClientMetadata(BaseChecker):
             f"by process {operation.process} cannot be linearized: {reasons}",
             end,
             events,
+            is_on_one_branch=self.state.branches.may_have_forgotten,
         )
 
     def _note_indeterminate(self, resolved: int) -> None:

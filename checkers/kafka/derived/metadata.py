@@ -8,6 +8,9 @@ the znodes with a delay. So a new controller's context is compared in what has n
 caches are compared at the end of the run in what has not changed for a second. The settings and ACLs of a healthy
 broker are also compared at each step of a migration.
 
+*MetadataMatchesRecords.* After a quorum has forgotten records, each image is compared with the records that its node
+has applied. A broker that has mixed old and new records is counted as not checked, until it reloads its image.
+
 *MetadataMatchesRecords.* Kafka writes a setting or an ACL to its znode, and then creates a notification. If the writer
 dies between the two, running brokers never learn of the change. So a difference in a resource whose change was
 indeterminate is counted as `not-observed`.
@@ -19,10 +22,10 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import View
-from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
+from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay, replay_branch
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
-from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, POSTPONED, QUORUM_WIPED, WIPED_DISK
+from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, POSTPONED, QUORUM_WIPED
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
@@ -67,21 +70,31 @@ class Images(RowChecker):
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         if event.end_offset > self._applied_end:
             self._applied_end = event.end_offset
-        if self.state.metadata.new_records:
+        if self.state.metadata.new_records and not self.state.branches.may_have_forgotten:
             self._replayed_end = event.end_offset
             self._replay.take(event, self.state.metadata)
 
     @handles()
     def _on_report(self, event: ev.DerivedState) -> None:
-        if event.what == "image" and self._can_replay(event.offset):
+        if event.what == "image" and self.state.branches.may_have_forgotten:
+            self._check_on_branch(event)
+        elif event.what == "image" and self._can_replay(event.offset):
             source = f"a replay of the records below offset {event.offset}"
             self.compare(METADATA, event, event.rows, self._replay.at(event.offset), source)
 
+    def _check_on_branch(self, event: ev.DerivedState) -> None:
+        """A report does not name its role, so that of a combined node may fit either."""
+        branches = self.state.branches.of(event.node)
+        if branches is None:
+            self.skip(METADATA, QUORUM_WIPED)
+            return
+        replays = [replay_branch(branch) for branch in branches]
+        if event.rows not in replays:
+            source = "a replay of the records that it has applied"
+            self.compare(METADATA, event, event.rows, replays[0], source, is_on_one_branch=True)
+
     def _can_replay(self, next_offset: int) -> bool:
         """A broker can be ahead of every controller, and only controllers report records."""
-        if self.state.metadata.contradicted is not None:
-            self.skip(METADATA, QUORUM_WIPED)
-            return False
         return min(next_offset, self._applied_end) <= self._replayed_end
 
 
@@ -129,9 +142,7 @@ class ZkCaches(RowChecker):
         reports, self._reports = self._reports, []
         is_end = isinstance(event, ev.QuietEnd)
         for report in reports:
-            if self.state.metadata.contradicted is not None:
-                self.skip(METADATA, WIPED_DISK)
-            elif report.node in self.state.faults.failed:
+            if report.node in self.state.faults.failed:
                 self.skip(METADATA, NODE_MISSING)
             elif not isinstance(event, ev.MigrationStep):
                 since_us = event.time_us - GRACE_US if is_end else self._claims[event.node].time_us

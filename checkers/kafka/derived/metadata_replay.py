@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.kafka.derived.rows import Rows
+from fencepost.checkers.state.metadata_branches import Branch
 from fencepost.checkers.state.metadata_view import BrokerChange, MetadataView, PartitionChange
 from fencepost.histories.event import Event
 
@@ -107,6 +108,15 @@ class MetadataReplay:
         name = self.rows.get(f"topic name/{topic_id}")
         settings = () if self._on_zookeeper else (row for row in self.rows if row.startswith(f"config/topic/{name}/"))
         return dict.fromkeys((f"topic/{name}", f"topic name/{topic_id}", f"partition count/{topic_id}", *settings))
+
+
+def replay_branch(branch: Branch) -> Rows:
+    """Return the rows after all batches of a branch of a quorum's log."""
+    view, replay = MetadataView({}), MetadataReplay(on_zookeeper=False)
+    for event in branch:
+        view.take(event)
+        replay.take(event, view)
+    return replay.rows
 
 
 def _rows_of_change(change: BrokerChange | PartitionChange) -> list[tuple[int, str, Any]]:

@@ -32,7 +32,13 @@ class RowChecker(BaseChecker):
     needs = frozenset({ev.DerivedState.F})
 
     def compare(
-        self, rule: Rule, event: ev.DerivedState, rows: Mapping[str, Any], expected: Mapping[str, Any], source: str
+        self,
+        rule: Rule,
+        event: ev.DerivedState,
+        rows: Mapping[str, Any],
+        expected: Mapping[str, Any],
+        source: str,
+        is_on_one_branch: bool = False,
     ) -> None:
         """Report a violation unless `rows` equals `expected`. source: where `expected` comes from, for the message."""
         if rows == expected:
@@ -50,6 +56,7 @@ class RowChecker(BaseChecker):
             f"At {seconds(event.time_us)} the derived state of node {event.node} ({event.what}{of_key}) "
             f"differs from {source}: {'; '.join(differences)}.",
             event,
+            is_on_one_branch=is_on_one_branch,
         )
 
 

@@ -127,6 +127,8 @@ class ClientGuarantees(Guarantees):
             # The simulation's reader leaves the reads of lost records out, so a weak write's loss hides no other.
             has_losses = any(self._is_real or one.send.acks == ACKS_ALL for one in found.lost)
             self._check_reads(partition, has_losses)
+            if has_losses:
+                self._check_later_records(partition, found)
         for _ in range(self._operations.lost_reads):
             self.skip(rules.LINEARIZABLE, LOST_WITH_LOG)
         self._note_unchecked(losses)
@@ -141,6 +143,13 @@ class ClientGuarantees(Guarantees):
             self.found(rules.LINEARIZABLE, reads.find_contradiction(partition, self.reader))
             for rule, damage in reads.find_poll_anomalies(partition):
                 self.found(rule, damage)
+
+    def _check_later_records(self, partition: Partition, losses: Losses) -> None:
+        """If one reason explains each loss, the records that it does not cover must still fit the log."""
+        if all(self.reader.why_replaced(partition, one.send.records[one.place]).reason for one in losses.lost):
+            damage = reads.find_contradiction(partition, self.reader)
+            if damage is not None and damage.cause.reason is None:
+                self.found(rules.LINEARIZABLE, damage)
 
     def _note_unchecked(self, losses: dict[Partition, Losses]) -> None:
         unchecked: dict[tuple[str, bool], list[str]] = {}

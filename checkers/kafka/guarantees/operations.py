@@ -95,9 +95,9 @@ class OperationReader(Reader):
                     offsets, records = zip(*pairs, strict=True)
                     self.reads.setdefault(key, []).append(Read(invocation, event, offsets, records, may_skip))
 
-    def why_misplaced(self, partition: Partition, send: Send | None) -> Cause:
+    def why_misplaced(self, partition: Partition, send: Send) -> Cause:
         """A transaction is only as durable as its logs."""
-        writer = None if send is None else self.state.transactions.writers.get(send.records[0])
+        writer = self.state.transactions.writers.get(send.records[0])
         return NO_CAUSE if writer is None else cause_for(self.header, self.state, subject_of(self.state, writer))
 
 

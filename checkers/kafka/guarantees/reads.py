@@ -42,7 +42,16 @@ class _Seen(NamedTuple):
 
 
 def find_contradiction(partition: Partition, reader: Reader) -> Damage | None:
-    """Return the first acknowledgement or read that no append-only log explains."""
+    """Return the first acknowledgement or read that no append-only log explains; one with a known reason last."""
+    explained = None
+    for damage in _contradictions(partition, reader):
+        if damage.cause.reason is None:
+            return damage
+        explained = explained or damage
+    return explained
+
+
+def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
     batches = () if partition.log is None else partition.log.batches
     stored = {batch.offset + place: record for batch in batches for place, record in enumerate(batch.records)}
     kept, earliest = set(stored.values()), dict[int, _Seen]()
@@ -51,12 +60,12 @@ def find_contradiction(partition: Partition, reader: Reader) -> Damage | None:
         is_moved = seen.how == "acknowledged" and seen.offset not in stored and seen.record in kept
         if partition.log is not None and (is_moved or stored.get(seen.offset, seen.record) != seen.record):
             words = f"{seen}, but the log has {'it elsewhere' if is_moved else f'{stored[seen.offset]!r} there'}"
-            return _contradiction(partition, words, partition.log.event, seen.event)._replace(
-                cause=reader.why_misplaced(partition, None)
+            yield _contradiction(partition, words, partition.log.event, seen.event)._replace(
+                cause=reader.why_replaced(partition, seen.record)
             )
-        if first.record != seen.record:
-            return _contradiction(partition, f"{first}, but {seen}", seen.event, first.event)._replace(
-                cause=reader.why_misplaced(partition, None)
+        elif first.record != seen.record:
+            yield _contradiction(partition, f"{first}, but {seen}", seen.event, first.event)._replace(
+                cause=reader.why_replaced(partition, first.record, seen.record)
             )
         if seen.event.time_us < first.event.time_us:
             earliest[seen.offset] = seen
@@ -66,15 +75,14 @@ def find_contradiction(partition: Partition, reader: Reader) -> Damage | None:
             last = offset, send
         if last is not None and offset in earliest and earliest[offset].event.time_us < last[1].sent.time_us:
             late = last[1]
-            return _contradiction(
+            yield _contradiction(
                 partition,
                 f"{earliest[offset]}, but {late.records[0]!r} at offset {last[0]} was sent only at "
                 f"{seconds(late.sent.time_us)}",
                 late.answer or late.sent,
                 late.sent,
                 earliest[offset].event,
-            )
-    return None
+            )._replace(cause=reader.why_replaced(partition, earliest[offset].record))
 
 
 def _sightings(partition: Partition, kept: set[str]) -> Iterator[_Seen]:

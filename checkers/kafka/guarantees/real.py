@@ -2,7 +2,7 @@
 
 The verdict is UNKNOWN if a partition has gaps, or records that this run did not send. Markers leave gaps in a partition
 that transactions write to. A topic that a client asked to delete is checked with the operations that had ended before.
-Losses after an unclean election that an administrator requested are expected.
+An unclean election that an administrator requested may lose the records that are sent before all replicas are in sync.
 """
 
 from itertools import pairwise
@@ -12,9 +12,9 @@ from fencepost.checkers.core.observations import NEVER, setting_that_permits_los
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import OperationReader, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
-from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, Event
 from fencepost.histories.plurals import count
@@ -26,7 +26,7 @@ class RealReader(OperationReader):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: process -> its open request; the requests for deletions and unclean elections that have not failed
+        #: process -> its open request; the requests for deletions that have not failed
         self._asking: dict[int | None, Event] = {}
         self._requests: list[Event] = []
         self._leaders: dict[str, list[ev.LeaderStart | ev.LeaderSeen]] = {}
@@ -36,15 +36,12 @@ class RealReader(OperationReader):
         self._leaders.setdefault(event.key, []).append(event)
 
     @handles()
-    def _on_request(self, event: ev.DeleteTopic | ev.ElectLeader) -> None:
-        if event.type == INVOKE and (isinstance(event, ev.DeleteTopic) or event.election_type == "unclean"):
+    def _on_request(self, event: ev.DeleteTopic) -> None:
+        if event.type == INVOKE:
             self._asking[event.process] = event
             self._requests.append(event)
         elif (request := self._asking.pop(event.process, None)) is not None and event.type == FAIL:
             self._requests.remove(request)
-
-    def _first(self, f: str, key: str) -> Event | None:
-        return next((request for request in self._requests if request.f == f and request.key == key), None)
 
     def finish(self) -> list[Partition]:
         keys = {*self.sends, *self.reads, *(read.key for _, read in self.finals)}
@@ -52,7 +49,7 @@ class RealReader(OperationReader):
 
     def _partition(self, key: str) -> Partition:
         partition = Partition(key, leaders=self._leaders.get(key, []))
-        deletion = self._first("delete-topic", partition.topic)
+        deletion = next((request for request in self._requests if request.key == partition.topic), None)
         partition.is_deleted, end = deletion is not None, NEVER if deletion is None else deletion.index
         partition.sends = [send for send in self.sends.get(key, ()) if send.sent.index < end]
         partition.reads = [read for read in self.reads.get(key, ()) if read.answer.index < end]
@@ -99,13 +96,15 @@ class RealReader(OperationReader):
         before = [one for one in partition.leaders if one.index < send.promise.index]
         epoch = max((one.leader_epoch for one in before), default=-1)
         successor = next((one for one in partition.leaders if one.leader_epoch > epoch), None)
-        return self._cause(partition, send.acks), successor
+        return self._cause(partition, send.sent.index, send.acks), successor
 
-    def why_misplaced(self, partition: Partition, send: Send | None) -> Cause:
-        return self._cause(partition, ACKS_ALL) if send is None else super().why_misplaced(partition, send)
+    def why_replaced(self, partition: Partition, *records: str) -> Cause:
+        sent = (send.sent.index for send in partition.sends if any(record in records for record in send.records))
+        return self._cause(partition, min(sent, default=0), ACKS_ALL)
 
-    def _cause(self, partition: Partition, acks: int) -> Cause:
-        asked = self._first("elect-leader", partition.key)
-        if asked is not None:
-            return Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
+    def _cause(self, partition: Partition, sent: int, acks: int) -> Cause:
+        """Explain the loss of a record. sent: the index of the event that sent it."""
+        for election in unclean_elections(self.state.timeline, partition.key):
+            if sent < election.end:
+                return election.cause
         return Cause(setting=setting_that_permits_loss(self.header, acks))

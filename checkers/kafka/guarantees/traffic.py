@@ -200,6 +200,10 @@ class Reader(Consumer):
         """Return the cause of a send's loss, and the event of the leader that lacked it, if the history shows them."""
         return NO_CAUSE, None
 
-    def why_misplaced(self, partition: Partition, send: Send | None) -> Cause:
-        """Return what else can explain a record that is repeated, out of order or replaced."""
+    def why_misplaced(self, partition: Partition, send: Send) -> Cause:
+        """Return what else can explain a record that is repeated or out of order."""
+        return NO_CAUSE
+
+    def why_replaced(self, partition: Partition, *records: str) -> Cause:
+        """Return what can explain that one of these records has left the offset at which it was seen."""
         return NO_CAUSE

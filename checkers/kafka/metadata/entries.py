@@ -84,6 +84,8 @@ class MetadataEntries(BaseChecker):
         self, event: ev.MetadataApplied | ev.ZkApply | ev.ControllerClaimed | ev.NodeStarted | ev.NodeStopped
     ) -> None:
         if isinstance(event, ev.MetadataApplied):
+            if self.state.branches.is_new_after_fork(event):  # It may reuse the offsets that earlier reads name.
+                self._check_reads()
             for offset, kind, fields in self.state.metadata.new_records:
                 self._apply(offset, kind, fields, event)
             self._was_migrated = self._was_migrated or self.state.metadata.is_migrated
@@ -91,11 +93,15 @@ class MetadataEntries(BaseChecker):
             self._applied.take(event)
 
     def finish(self) -> Result:
+        self._check_reads()
+        return super().finish()
+
+    def _check_reads(self) -> None:
         for event in self._reads:
             different = differences(event.entries, self._table(_resource(event)).at(event.offset))
             if different:
                 self._report_read(event, f"at metadata offset {event.offset}: {different}")
-        return super().finish()
+        self._reads.clear()
 
     def _table(self, resource: _Resource) -> Versions:
         return self._tables.get(resource) or self._tables.setdefault(resource, Versions())

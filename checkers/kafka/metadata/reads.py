@@ -64,6 +64,8 @@ class MetadataReads(BaseChecker):
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
+        if self.state.branches.is_new_after_fork(event):  # It may reuse the offsets that earlier reads name.
+            self._check_reads()
         for offset, kind, fields in self.state.metadata.new_records:
             if kind == "TopicRecord":
                 self._names[fields["topic_id"]] = fields["name"]
@@ -80,9 +82,13 @@ class MetadataReads(BaseChecker):
         if isinstance(event, ev.DescribeTopics):
             self._reads.append(event)
 
-    def finish(self) -> Result:
+    def _check_reads(self) -> None:
         for event in self._reads:
             self._check_topics(event)
+        self._reads.clear()
+
+    def finish(self) -> Result:
+        self._check_reads()
         if self._reads_without_offset:
             self.notes.append(
                 f"{self._reads_without_offset} reads name no metadata offset: "

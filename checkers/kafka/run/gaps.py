@@ -67,6 +67,12 @@ class BeyondPromises(BaseChecker):
         for assumption, (start, fault) in self.state.policy.catastrophes.destroyed.items():
             consequence, rules = _CONSEQUENCES[assumption]
             end = self.state.policy.catastrophes.end_of(assumption)
+            branches = self.state.branches
+            agreed = branches.agreed if end is None and assumption == Assumption.METADATA else None
+            if agreed is not None and branches.has_forked:
+                rules += f" (from {seconds(agreed.time_us)} on, they apply to the topics that it has not forgotten)"
+            elif agreed is not None:
+                end = agreed
             until = "on" if end is None else f"to {seconds(end.time_us)}"
             when = f"from {seconds(start.time_us)} {until}"
             self.notes.append(f"not checked {when} ({fault}), because {consequence}: {rules}")

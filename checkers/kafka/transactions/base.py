@@ -7,14 +7,15 @@ from fencepost.checkers.core.observations import NEVER, has_transactions, settin
 from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
-from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import DEAD, State
 from fencepost.checkers.state.transaction_losses import Subject, loss_behind, over_by
 from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 
 #: What the rules with a deadline rest on.
@@ -113,11 +114,31 @@ def cause_for(header: dict[str, Any], state: SharedState, subject: Subject) -> C
 def _real_loss(header: dict[str, Any], state: SharedState, subject: Subject) -> Cause | None:
     """A real cluster does not show which records an unclean election took."""
     involved = {*subject.partitions, *([TRANSACTIONS_TOPIC] if subject.ids else ())}
-    for key, asked in state.transactions.unclean.items():
-        if asked.index < subject.shown_by and (key in involved or key.rpartition("-")[0] in involved):
-            return Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
+    for election in unclean_elections(state.timeline):
+        key = election.asked.key
+        is_involved = key in involved or topic_of(key) in involved
+        if is_involved and election.asked.index < subject.shown_by and _may_linger(state, subject, election.end):
+            return election.cause
     setting = setting_that_permits_loss(header, ev.ACKS_ALL)
     return None if setting is None else Cause(explanation=f"With {setting}, a log may have lost records")
+
+
+def _may_linger(state: SharedState, subject: Subject, end: int) -> bool:
+    """Whether a loss of records that were sent before the event with the index `end` can explain a finding.
+
+    It affects an id that was in use by then, until that id has committed a later transaction in the finding's places.
+    """
+    if subject.since < end or not subject.ids or subject.shared or subject.offset or subject.position:
+        return True
+    own = [each for each in state.transactions.all if each.id in subject.ids]
+    affected = {each.id for each in own if each.invocation.index < end}
+    affected.update(one.key for one in state.timeline.earlier(end, ev.InitTransactions) if one.key in subject.ids)
+    return not affected <= {
+        each.id
+        for each in own
+        if each.completion.type == OK and end < each.invocation.index and each.completion.index < subject.since
+        if each.completion.sends and {*subject.places} <= {*subject_of(state, each).places}
+    }
 
 
 def _index(event: Event | None) -> int:

@@ -176,19 +176,6 @@ def test_indistinguishable_writes_are_left_out() -> None:
     assert history.found() == {}
 
 
-@pytest.mark.parametrize("is_before", [True, False])
-def test_writes_are_checked_until_the_quorum_contradicts_itself(is_before: bool) -> None:
-    history = Writes()
-    history.creates("a")
-    if is_before:
-        history.creates("a", 2)
-    value = {"end_offset": 1, "digest": "0", "role": "controller", "records": [[0, "NoOpRecord", {}]]}
-    history.observe("metadata-applied", 102, None, value, leader_epoch=1)
-    history.creates("a", 3)
-    assert bool(history.found()) == is_before
-    assert history.result().unchecked == {("MetadataWritesLinearizable", "quorum-lost-its-disks"): 1}
-
-
 def test_a_value_may_be_set_again_by_a_write_without_an_answer() -> None:
     history = Writes()
     history.creates("orders")
