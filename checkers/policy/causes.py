@@ -34,6 +34,12 @@ REPLACED_LEADER = Reason(
 RETRY_DUPLICATE = Reason("duplicate-without-idempotence", "A producer without idempotence sent a batch again.", True)
 WEAK_ACKS = Reason("weak-acks", "A hand-written produce with `acks=0` or `acks=1` did not wait for replication.", True)
 READ_UNCOMMITTED = Reason("read-uncommitted", "A pipeline at `read_uncommitted` processed an aborted record.", True)
+PRODUCER_EXPIRED = Reason(
+    "producer-expired", "A partition forgot a sequence or a verification after `producer.id.expiration.ms`.", True
+)
+OVERTAKEN_BATCH = Reason(
+    "overtaken-batch", "A leader without state for a producer accepted a later batch first (KAFKA-14359)."
+)
 LOST_WITH_LOG = Reason("lost-with-log", "An expected loss took the records, markers or state that the rule rests on.")
 UNCLEAN_ELECTION = Reason("unclean-election-asked-for", "An administrator requested an unclean election.")
 QUORUM_WIPED = Reason("quorum-lost-its-disks", "So many voters lost their disks that a majority lacks the metadata.")
@@ -73,6 +79,8 @@ REASONS = (
     POSTPONED,
     DELETED_TOPIC,
     NOT_OBSERVED,
+    PRODUCER_EXPIRED,
+    OVERTAKEN_BATCH,
 )
 
 

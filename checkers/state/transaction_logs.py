@@ -21,6 +21,8 @@ EMPTY, ONGOING, DEAD = "Empty", "Ongoing", "Dead"
 #: The states that hold a decision -> the marker for it.
 PREPARED = {"PrepareCommit": COMMIT, "PrepareAbort": ABORT}
 COMPLETED = {"CompleteCommit": COMMIT, "CompleteAbort": ABORT}
+#: The states of a transaction that has begun and is not complete.
+OPEN = (ONGOING, *PREPARED)
 
 
 class Written:

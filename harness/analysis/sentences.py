@@ -77,6 +77,7 @@ _SENTENCES = {
     "log-append": "{who} appended {records} to {key} at offset {base_offset}, as {role}",
     "log-compacted": "{who} compacted {key} below offset {end_offset}",
     "producers-expired": "{who} forgot the idle producers {producer_ids} of {key}",
+    "verification-expired": "{who} forgot the verification of producer {producer} for {key}",
     "stable-read": "{who} served {key} to a read_committed consumer (last stable offset {last_stable_offset})",
     "log-truncate": "{who} truncated {key} from offset {old_end_offset} to {end_offset}",
     "high-watermark": "{who} moved its high watermark of {key} to {high_watermark}",

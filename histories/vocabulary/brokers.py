@@ -129,6 +129,13 @@ class ProducersExpired(ReplicaEvent, f="producers-expired"):
     producer_ids: Sequence[int]
 
 
+class VerificationExpired(ReplicaEvent, f="verification-expired"):
+    """A replica forgot that a producer's batch had asked for verification, age_us ago by its wall clock."""
+
+    producer: int
+    age_us: int
+
+
 class StableRead(ReplicaEvent, f="stable-read"):
     """A leader served read_committed.
 

@@ -75,7 +75,17 @@ class PartitionProducers(PartitionIsr):
     def overtakes_waiting_batch(self, batch: RecordBatch) -> bool:
         """Return whether an earlier batch has asked for verification and has not been appended (KAFKA-14920)."""
         guard = self.guards.get(batch.producer_id)
-        return guard is not None and batch.base_sequence > guard.lowest_sequence
+        return (
+            guard is not None
+            and batch.base_sequence > guard.lowest_sequence
+            and not self.is_written(batch.producer_id, guard.epoch, guard.lowest_sequence)
+        )
+
+    def is_written(self, producer_id: int, producer_epoch: int, sequence: int) -> bool:
+        """Return whether the log has this sequence number. Kafka lacks this check (TXN-STALE-VERIFICATION)."""
+        entry = self.log.producers.entries.get(producer_id)
+        batches = entry.batches if entry is not None and entry.epoch == producer_epoch else []
+        return bool(batches) and sequence <= batches[-1].last_sequence
 
     def is_in_sequence(self, batch: RecordBatch) -> bool:
         """Return whether the batch has the producer's next sequence number. Each epoch starts at 0."""
@@ -139,8 +149,11 @@ class PartitionProducers(PartitionIsr):
             del entries[producer_id]
         if expired:
             self._observe("producers-expired", {"topic_id": self.topic_id, "producer_ids": expired})
-        if self.guards:
-            self.guards = {key: guard for key, guard in self.guards.items() if guard.created_us > limit_us}
+        for producer_id in [key for key, guard in self.guards.items() if guard.created_us <= limit_us]:
+            age_us = self._node.wall_us - self.guards.pop(producer_id).created_us
+            self._observe(
+                "verification-expired", {"topic_id": self.topic_id, "producer": producer_id, "age_us": age_us}
+            )
 
     def last_active_us(self, entry: ProducerEntry) -> int:
         """Return the timestamp from which the producer's expiry is counted. Markers count too (KAFKA-9144)."""

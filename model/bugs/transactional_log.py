@@ -33,6 +33,13 @@ class GuardWithoutSequence(Partition):
         return False
 
 
+class WaitsForWrittenBatch(Partition):
+    """The verification guard waits for a late copy of a batch that the log already has, as in Kafka."""
+
+    def is_written(self, producer_id: int, producer_epoch: int, sequence: int) -> bool:
+        return False
+
+
 class AnyMarkerClearsGuard(Partition):
     """The marker of the previous transaction removes the guard of the next one."""
 
@@ -124,6 +131,17 @@ BUGS: tuple[KnownBug, ...] = (
         "pull request 21176 of apache/kafka",
         ("TxnEventuallyEnds",),
         (RepeatedMarkerRefused,),
+        workload="transactions",
+    ),
+    KnownBug(
+        "TXN-STALE-VERIFICATION",
+        "any",
+        "A late copy of a batch aborts the next transaction. The leader notes its sequence number for a verification, "
+        "and refuses every higher one with OUT_OF_ORDER_SEQUENCE_NUMBER.",
+        "UnifiedLog.maybeStartTransactionVerification and ProducerAppendInfo.checkSequence",
+        ("NoSpuriousFatalError",),
+        (WaitsForWrittenBatch,),
+        kafka_config=(("transaction.version", "1"), ("request.timeout.ms", "500")),
         workload="transactions",
     ),
     KnownBug(

@@ -53,7 +53,7 @@ def real() -> Iterator[RealSide]:
 
 def sessions(real: RealSide, bugs: tuple[str, ...] = (), **configs: str) -> tuple[Session, Session]:
     topic, named = next(_TOPICS), {name.replace("_", "."): value for name, value in configs.items()}
-    return Session(real, topic, named), Session(ModelSide(bugs), topic, named)
+    return Session(real, topic, named), Session(ModelSide((*bugs, "TXN-STALE-VERIFICATION")), topic, named)
 
 
 def difference(kafka: Session, model: Session, steps: tuple[Step, ...]) -> str | None:
@@ -86,6 +86,10 @@ FACTS: dict[str, tuple[tuple[Step, ...], str | None]] = {
     "version 1 needs the partition added": ((Send("p", 1),), "TRANSACTION_ABORTABLE"),
     "a batch cannot overtake one that failed its verification": (
         (Send("p", 1), Add("p"), Send("p", 1, sequence=2)),
+        "OUT_OF_ORDER_SEQUENCE_NUMBER",
+    ),
+    "a late copy of a batch blocks the next transaction": (
+        (Add("p"), Send("p", 1), End("p", True, 1), Add("p"), Send("p", 1, sequence=-2), Send("p", 1)),
         "OUT_OF_ORDER_SEQUENCE_NUMBER",
     ),
     "version 2 starts at sequence 0": ((Send("p", sequence=2),), "OUT_OF_ORDER_SEQUENCE_NUMBER"),

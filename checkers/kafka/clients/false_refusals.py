@@ -9,7 +9,8 @@ continues.
 - A topic or a group is not authorised, but no broker has denied anything.
 - A topic is unknown after all servers have recovered, but it was created before the heal and never deleted.
 - A sequence is out of order, but no write to the partition has failed, and no replica has lost a record, since the
-  client's last acknowledged write.
+  client's last acknowledged write. It is an expected loss if a later batch overtook the refused one at a leader without
+  state for the producer (KAFKA-14359).
 - A topic already exists, says a quick response after the recovery, but nobody had created it.
 - An election or a reassignment finds its topic invalid or unknown, but the topic was created and never deleted. (A
   deposed controller may not know a topic, so an unknown one must have been created before any fault on a server.)
@@ -25,7 +26,8 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.policy.causes import LOST_WITH_LOG
+from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, OVERTAKEN_BATCH, Cause
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
@@ -65,6 +67,12 @@ class FalseRefusals(BaseChecker):
         #: (process, partition) -> the index of the invocation of its last idempotent write, if that has succeeded
         self._in_sequence: dict[tuple[int, str], int] = {}
         self._invoked: dict[int, int] = {}
+        #: (partition, producer id) -> the first entry of each of its batches on any leader
+        self._batches: dict[tuple[str, int], list[LogEntry]] = {}
+        #: (broker, partition, producer id) of the expired producers
+        self._forgotten: set[tuple[int, str, int]] = set()
+        #: The first record of a batch -> its append by a leader that had no state for the producer
+        self._unchecked: dict[str, ev.LogAppend] = {}
         #: process -> whether its open operation began after the recovery
         self._is_late: dict[int, bool] = {}
         #: The topics that were created before any fault on a server.
@@ -164,10 +172,25 @@ class FalseRefusals(BaseChecker):
         self._gaps[event.key.partition("/")[0]] = event.index
 
     @handles()
-    def _on_leader(self, event: ev.LeaderStart | ev.ProducersExpired) -> None:
+    def _on_leader(self, event: ev.LeaderStart) -> None:
         """A replica's loss takes effect when it is elected."""
-        if event.key in self._gaps or isinstance(event, ev.ProducersExpired):
+        if event.key in self._gaps:
             self._gaps[event.key] = event.index
+
+    @handles()
+    def _on_expired(self, event: ev.ProducersExpired) -> None:
+        self._forgotten.update((event.node, event.key, producer_id) for producer_id in event.producer_ids)
+
+    @handles()
+    def _on_append(self, event: ev.LogAppend) -> None:
+        if event.producer is None or event.is_of_transaction:
+            return
+        producer_id, log = event.producer[0], self.state.ledger.of(event).replica(event.node)
+        earlier, place = self._batches.setdefault((event.key, producer_id), []), (event.node, event.key, producer_id)
+        if place in self._forgotten or not any(map(log.holds, reversed(earlier))):
+            self._unchecked[event.records[0]] = event
+        self._forgotten.discard(place)
+        earlier.append(log.entries[event.base_offset])
 
     @handles()
     def _on_operation(self, event: _OnPartition | _OnTopic | _OnGroup | ev.CreateTopic | ev.DeleteTopic) -> None:
@@ -184,9 +207,19 @@ class FalseRefusals(BaseChecker):
         else:
             why = self._why_false(event, key, self._is_late.get(process, False))
             if why is not None:
-                self.report(FALSE_REFUSAL, f"A client's {event.f} {key} was refused with {event.error}, {why}", event)
+                message = f"A client's {event.f} {key} was refused with {event.error}, {why}"
+                self.report(FALSE_REFUSAL, message, event, cause=self._overtaking(event))
             if event.f == "produce":
                 self._gaps[key] = event.index
+
+    def _overtaking(self, event: Event) -> Cause:
+        """A leader without state for a producer accepts any sequence, and then refuses the batches before it."""
+        if isinstance(event, ev.Produce) and event.error == "OUT_OF_ORDER_SEQUENCE_NUMBER":
+            for record in event.records[1:]:
+                if (append := self._unchecked.get(record)) is not None:
+                    words = f"Broker {append.node} had no state for the producer, and accepted {record} first"
+                    return Cause(OVERTAKEN_BATCH, words, (append.index,))
+        return NO_CAUSE
 
     def _why_false(self, event: Event, key: str, is_late: bool) -> str | None:
         if event.error in ("TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"):
@@ -199,6 +232,8 @@ class FalseRefusals(BaseChecker):
             return f"although all servers had recovered, and the topic has existed since event {created.index}"
         if event.error != "OUT_OF_ORDER_SEQUENCE_NUMBER":
             return None
+        if self._overtaking(event) is not NO_CAUSE:
+            return "although the client had sent its batches in order"
         if self._gaps.get(key, -1) <= self._in_sequence.get((event.process or 0, key), -1):
             return "although no write to that partition had failed or was lost since the client's last one"
         self.skip(FALSE_REFUSAL, LOST_WITH_LOG)

@@ -8,30 +8,30 @@ Examples of violations:
 - NoSpuriousFatalError: a coordinator aborts a transaction before its timeout, or expires an id early. Or a producer
   gets PRODUCER_FENCED, although it has no rival and did not time out. Or a transaction fails before any fault.
 
-*NoSpuriousFatalError.* In protocol version 1, a transaction may have to abort while a deposed coordinator still answers
-verifications. In any version, it may have to abort if it lasts as long as `producer.id.expiration.ms`, after which a
-partition forgets a verification.
+*NoSpuriousFatalError.* A transaction may fail if a partition has forgotten its verification, or its producer's
+sequence, after `producer.id.expiration.ms`. That is an expected loss.
 """
 
 from itertools import pairwise
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.transactions.base import CHANGES, ENDS, HANGING, INTACT_RECORDS_AND_CLOCKS, is_in_memory
+from fencepost.checkers.kafka.transactions.disturbances import expiry_behind, has_lost_id
 from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
-from fencepost.checkers.policy.causes import DELETED_TOPIC
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_logs import COMPLETED, ONGOING, PREPARED, Appended, State
+from fencepost.checkers.state.transaction_logs import COMPLETED, ONGOING, OPEN, PREPARED, Appended, State
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
-from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+from fencepost.histories.event import COMPLETIONS, OK, Event
 
 SPURIOUS = Rule(
     "NoSpuriousFatalError",
@@ -42,9 +42,6 @@ SPURIOUS = Rule(
 
 #: The time for messages and disks, beyond the interval of the check for timeouts.
 _MARGIN_US = 100_000
-#: The reasons for a state that takes the id from its producer.
-_TAKES_ID = ("init", "fence", "timeout", "expired")
-_OPEN = (ONGOING, *PREPARED)
 
 
 class TransactionTimeouts(AfterFaults):
@@ -57,9 +54,8 @@ class TransactionTimeouts(AfterFaults):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._timing: dict[str, int] = header.get("timing") or {}
-        #: The producers whose error was reported, and the length of each producer's longest transaction.
+        #: The producers whose error was reported, until they commit again.
         self._disturbed: set[str] = set()
-        self._longest_us: dict[str, int] = {}
 
     # --- too early ------------------------------------------------------------------------------------------------
 
@@ -79,7 +75,7 @@ class TransactionTimeouts(AfterFaults):
                 since = since.previous
             limit_us, words = self._timing.get("transactional_id_expiration_us", 0), f"{words} expired the id {key}"
         waited_us = state.event.time_us - self._idle_since_us(since, state.why)
-        if state.why == "expired" and since is before and since.name in _OPEN:
+        if state.why == "expired" and since is before and since.name in OPEN:
             words = f"{words}, although its state was {since.name}"
         elif waited_us + self.state.faults.clock_error_us < limit_us and since is not state:
             words = f"{words} after only {seconds(waited_us)}; the limit is {seconds(limit_us)}"
@@ -97,71 +93,35 @@ class TransactionTimeouts(AfterFaults):
     @handles(*COMPLETIONS)
     def _check_error(self, event: ev.Txn) -> None:
         transaction, producer = self.state.transactions.all[-1], event.producer
-        took_us = event.time_us - transaction.invocation.time_us
-        self._longest_us[producer] = max(self._longest_us.get(producer, 0), took_us)
+        if event.type == OK and event.sends:
+            self._disturbed.discard(producer)
         if event.type == OK or producer in self._disturbed or is_refusal(event.error):
             return
         is_state_error = event.error in STATE_ERRORS or transaction.completion.fatal
         if not is_state_error and (event.error in (*OWN_ERRORS, "DISCONNECTED") or self.state.timeline.faults):
             return
-        if self._has_reason(transaction) or self.lacks_topic(SPURIOUS, event):
-            return
-        if event.error == "TRANSACTION_ABORTABLE" and not event.fatal and self._may_be_misverified(transaction):
-            return
-        if event.error == "INVALID_TXN_STATE" and not event.fatal and self._may_be_forgotten(took_us):
-            return
-        self._disturbed.add(producer)
-        # The producer's epoch is as old as its last success.
-        earlier = self.state.timeline.earlier(event.index, ev.Txn, ev.InitTransactions, key=event.key)
-        since = next((one.index for one in earlier if one.type == OK and one.producer == producer), 0)
-        kind = "the fatal error" if transaction.completion.fatal else "the error"
+        calls = (call.completion for call in reversed(self.state.transactions.initialised))
+        granted = next((call for call in calls if call.producer == producer), None)
+        if granted is None:
+            self.skip(SPURIOUS, NOT_OBSERVED)
+        elif not has_lost_id(self.state, transaction, granted) and not self.lacks_topic(SPURIOUS, event):
+            self._report_error(transaction, is_state_error)
+
+    def _report_error(self, transaction: Transaction, is_state_error: bool) -> None:
+        event = transaction.completion
+        cause = expiry_behind(self.state, transaction, self._timing.get("producer_id_expiration_us", NEVER))
+        if cause is None:
+            self._disturbed.add(event.producer)
+            # The producer's epoch is as old as its last success.
+            earlier = self.state.timeline.earlier(event.index, ev.Txn, ev.InitTransactions, key=event.key)
+            since = next((one.index for one in earlier if one.type == OK and one.producer == event.producer), 0)
+            cause = self.cause_of(transaction, since=since)
+        kind = "the fatal error" if event.fatal else "the error"
         message = (
             f"The {transaction} ended with {kind} {event.error} at {seconds(event.time_us)}. Its producer had no "
-            f"rival, did not time out and had not expired{'' if is_state_error else ', and there had been no fault'}"
+            f"rival and did not time out, and its id had not expired{'' if is_state_error else '. There was no fault'}"
         )
-        self.report(SPURIOUS, message, event, transaction.events, cause=self.cause_of(transaction, since=since))
-
-    def _may_be_forgotten(self, took_us: int) -> bool:
-        """Whether a verification can have outlasted producer.id.expiration.ms. The partition then forgets it."""
-        expiration_us = self._timing.get("producer_id_expiration_us")
-        return expiration_us is not None and took_us + self.state.faults.clock_error_us >= expiration_us
-
-    def _may_be_misverified(self, transaction: Transaction) -> bool:
-        """Whether a deposed coordinator still had the id loaded during a transaction of protocol version 1.
-
-        A partition's leader with stale metadata asks that coordinator whether the partition is in the transaction. The
-        coordinator answers from its memory, which lacks what its successor has added.
-        """
-        timeline, home = self.state.timeline, self.state.metadata.home(TRANSACTIONS_TOPIC, transaction.id)
-        loads = timeline.all(ev.TxnCoordinatorLoaded, key=home)
-        newest = max((load.coordinator_epoch for load in loads), default=0)
-        for load in loads if transaction.version == 1 else ():
-            unload = timeline.following(load, ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded, key=home)
-            ends = filter(None, (unload, timeline.following(load, ev.NodeStopped)))
-            if load.coordinator_epoch < newest and all(end.index > transaction.invocation.index for end in ends):
-                return True
-        return False
-
-    def _has_reason(self, transaction: Transaction) -> bool:
-        """Whether a rival, a timeout or an expiry may have taken the id from the transaction's producer."""
-        producer, calls = transaction.completion.producer, reversed(self.state.transactions.initialised)
-        own = next((call for call in calls if call.completion.producer == producer), None)
-        if own is None:
-            return True
-        states, granted = self.state.transaction_logs.states.get(transaction.id, []), own.completion
-        own_states = [
-            state.event.index
-            for state in states
-            if state.why == "init" and state.event.index < granted.index
-            if (state.producer_id, state.producer_epoch) == (granted.producer_id, granted.producer_epoch)
-        ]
-        if any(state.why in _TAKES_ID and state.event.index > max(own_states, default=0) for state in states):
-            return True
-        # In protocol version 1 a coordinator raises the epoch in memory, even if it cannot write the state.
-        later = self.state.timeline.later(own.invocation.index, ev.InitTransactions, key=transaction.id)
-        is_slow = self._longest_us[producer] + self.state.faults.clock_error_us >= granted.timeout_us
-        may_be_raised = is_slow or any(call.type == INVOKE for call in later)
-        return transaction.version == 1 and may_be_raised and bool(self.state.timeline.faults)
+        self.report(SPURIOUS, message, event, transaction.events, cause=cause)
 
     # --- too late -------------------------------------------------------------------------------------------------
 
@@ -222,7 +182,7 @@ class TransactionTimeouts(AfterFaults):
         return super().finish()
 
     def _check_deadline(self, key: str, state: State, until: Event, heal: Event) -> None:
-        if state.name not in _OPEN:
+        if state.name not in OPEN:
             return
         load = self.state.timeline.last(NOW, ev.TxnCoordinatorLoaded, key=state.partition.key)
         if not self._is_in_memory(state) and (load is None or not state.event.index < load.index < until.index):
@@ -252,7 +212,7 @@ class TransactionTimeouts(AfterFaults):
         logs, removed, partition = self.state.transaction_logs, self.state.metadata.removed, record.partition
         key = logs.ids.get(record.producer_id, "")
         state = logs.last_committed_state(key)
-        is_open = state is not None and state.producer_id == record.producer_id and state.name in _OPEN
+        is_open = state is not None and state.producer_id == record.producer_id and state.name in OPEN
         if state and is_open and partition.key in state.partitions:
             return
         if partition.topic_id in removed:
@@ -272,7 +232,7 @@ class TransactionTimeouts(AfterFaults):
 def _first_ongoing(state: State) -> State:
     """Return the state with which the transaction began. A failed append of a decision may lie between."""
     first = state
-    while state.previous is not None and state.previous.name in _OPEN:
+    while state.previous is not None and state.previous.name in OPEN:
         state = state.previous
         first = state if state.name == ONGOING else first
     return first

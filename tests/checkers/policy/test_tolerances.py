@@ -10,6 +10,7 @@ import pytest
 from checked_history import results_of
 from kafka_transactions import REAL, TransactionHistory
 from partition_history import KEY, TOPIC_ID, PartitionHistory
+from producer_history import ProducerHistory
 from written_history import WrittenHistory
 from written_zookeeper_history import ZooKeeperHistory
 
@@ -474,6 +475,43 @@ def replica_of_deleted_topic(bug):
         history.writes(1, 0, "r2", role="leader")
     history.reaches(1, 0, 3 if bug == AFTER else 2, (1, 2, 3))
     return history.with_bug(None, 1, 0)
+
+
+@scenario(causes.PRODUCER_EXPIRED, "NoSpuriousFatalError")
+def expired_verification(bug):
+    """Beside: the transaction gets an error that the expiry does not explain. After: the next one is refused too."""
+    history = ProducerHistory()
+    history.begin()
+    history.forgets_verification()
+    history.fails("PRODUCER_FENCED" if bug == BESIDE else "INVALID_TXN_STATE")
+    if bug == AFTER:
+        history.begin()
+        history.fails("INVALID_TXN_STATE")
+    return checked(history.header, history.events, "transaction-timeouts")
+
+
+@scenario(causes.OVERTAKEN_BATCH, "NoFalseRefusal")
+def overtaken_batch(bug):
+    """Beside: the leader knew the producer. After: the producer writes in its next epoch, and is refused again."""
+    history = Cluster()
+    history.asks("create-topic", "orders", {"partitions": 1}, OK, {"partitions": 1})
+
+    def produce(outcome: str, written: str, sequence: int, *records: str) -> None:
+        value = {"records": [*records, written], "acks": -1, "idempotent": True}
+        history.add(INVOKE, "produce", process=0, key=KEY, value=value)
+        offset = 1 + sum(event.f == "produce" and event.type == INVOKE for event in history.events)
+        batch = {"base_offset": offset, "records": [written], "role": "leader", "producer": [7, 0, sequence]}
+        history.about("log-append", 1, batch, leader_epoch=0)
+        error = None if outcome == OK else "OUT_OF_ORDER_SEQUENCE_NUMBER"
+        history.add(outcome, "produce", process=0, key=KEY, value=value, error=error)
+
+    if bug == BESIDE:
+        produce(OK, "a0", 0)
+    produce(INFO, "b1", 2, "b0")
+    if bug == AFTER:
+        produce(OK, "c0", 0)
+        produce(INFO, "d1", 2, "d0")
+    return checked(history.header, history.events, "false-refusals")
 
 
 @scenario(causes.POSTPONED, "LaggingFollowerRemoved")

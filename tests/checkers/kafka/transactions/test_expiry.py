@@ -2,7 +2,8 @@
 
 import pytest
 from checked_history import broken_rules
-from partition_history import PartitionHistory
+from partition_history import KEY, PartitionHistory
+from producer_history import EXPIRATION_US, ProducerHistory
 
 from fencepost.checkers.kafka.transactions.requests import TransactionRequests
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
@@ -11,13 +12,67 @@ REQUEST = {"producer": "p", "timeout_us": 1_000_000, "sends": []}
 SPURIOUS = ["NoSpuriousFatalError"]
 
 
-@pytest.mark.parametrize(("expiration_us", "rules"), [(1, []), (60_000_000, SPURIOUS)])
-def test_a_transaction_may_have_to_abort_if_the_partition_can_have_forgotten_its_verification(expiration_us, rules):
-    history = PartitionHistory(transactions=True, timing={"producer_id_expiration_us": expiration_us})
-    history.observe("txn-coordinator-loaded", 1, "__transaction_state", {}, coordinator_epoch=1)
-    history.asks("init-transactions", "app", REQUEST, "ok", REQUEST)
-    history.add("invoke", "txn", process=0, key="app", value=REQUEST)
-    history.add("fail", "txn", process=0, key="app", value=REQUEST, error="INVALID_TXN_STATE", transaction_version=2)
+@pytest.mark.parametrize(
+    ("change", "ending", "rules"),
+    [
+        ({}, {}, []),
+        ({"key": "__consumer_offsets-0"}, {"fatal": True, "offsets": {KEY: 1}}, []),
+        ({"key": "__consumer_offsets-0"}, {"fatal": True}, SPURIOUS),
+        ({}, {"fatal": True, "offsets": {KEY: 1}}, SPURIOUS),
+        ({"key": "audit-0"}, {}, SPURIOUS),
+        ({"producer": 8}, {}, SPURIOUS),
+        ({"age_us": EXPIRATION_US - 1}, {}, SPURIOUS),
+        (None, {}, SPURIOUS),
+    ],
+)
+def test_a_transaction_may_fail_only_if_its_own_verification_has_expired(change, ending, rules):
+    history = ProducerHistory()
+    history.begin()
+    history.idle()
+    if change is not None:
+        history.forgets_verification(**change)
+    history.fails("INVALID_TXN_STATE", **ending)
+    assert broken_rules(history.header, history.events, TransactionTimeouts) == rules
+
+
+@pytest.mark.parametrize(
+    ("steps", "rules"),
+    [
+        ("batch marker idle forgets marker", []),
+        ("batch marker idle marker", SPURIOUS),
+        ("batch marker idle forgets", SPURIOUS),
+        ("batch marker forgets marker", SPURIOUS),
+        ("batch marker idle follower_forgets marker", SPURIOUS),
+        ("batch marker idle forgets batch marker", SPURIOUS),
+    ],
+)
+def test_a_sequence_may_be_refused_only_if_a_marker_has_followed_the_expiry_of_its_producer(steps, rules):
+    history = ProducerHistory()
+    for step in steps.split():
+        getattr(history, step)()
+    history.begin()
+    history.fails("OUT_OF_ORDER_SEQUENCE_NUMBER")
+    assert broken_rules(history.header, history.events, TransactionTimeouts) == rules
+
+
+@pytest.mark.parametrize(
+    ("error", "has_committed", "rules"),
+    [
+        ("PRODUCER_FENCED", False, []),
+        ("PRODUCER_FENCED", True, SPURIOUS),
+        ("OUT_OF_ORDER_SEQUENCE_NUMBER", False, SPURIOUS),
+    ],
+)
+def test_a_timeout_explains_a_fencing_only_until_the_producer_commits_again(error, has_committed, rules):
+    history = ProducerHistory()
+    history.writes_state("Ongoing", "add")
+    history.idle()
+    history.writes_state("PrepareAbort", "timeout")
+    if has_committed:
+        history.begin()
+        history.add("ok", "txn", process=0, key="app", value={"producer": "p", "sends": [[KEY, "a", 0]]})
+    history.begin()
+    history.fails(error)
     assert broken_rules(history.header, history.events, TransactionTimeouts) == rules
 
 

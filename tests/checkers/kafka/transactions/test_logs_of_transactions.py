@@ -116,7 +116,7 @@ def test_a_fetch_returns_no_pending_offset_and_a_stable_one_the_latest():
     [
         (("txn-state-written", 0, in_state("Ongoing", "gone"), {"timeout_us": 9_000_000}), "after only"),
         (("txn", 2000, of_app, {"error": "PRODUCER_FENCED", "fatal": True}), "had no rival"),
-        (("txn", 2000, of_app, {"error": "TIMED_OUT"}), "there had been no fault"),
+        (("txn", 2000, of_app, {"error": "TIMED_OUT"}), "There was no fault"),
     ],
 )
 def test_a_producer_is_not_disturbed_without_a_reason(change, words):

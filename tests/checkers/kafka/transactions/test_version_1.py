@@ -2,7 +2,7 @@
 
 import pytest
 from checked_history import broken_rules
-from partition_history import PartitionHistory
+from producer_history import HOME, ProducerHistory
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
@@ -33,17 +33,35 @@ def test_the_flaw_explains_nothing_that_begins_after_the_delayed_request():
     assert known_flaw(state, subject._replace(since=len(result.events)), is_real=False) is None
 
 
-@pytest.mark.parametrize(("is_unloaded", "rules"), [(False, []), (True, ["NoSpuriousFatalError"])])
-def test_a_transaction_may_have_to_abort_while_a_deposed_coordinator_verifies(is_unloaded, rules):
-    history, home = PartitionHistory(transactions=True), "__transaction_state"
-    for node in (1, 2):
-        history.observe("txn-coordinator-loaded", node, home, {}, coordinator_epoch=node)
-    if is_unloaded:
-        history.observe("txn-coordinator-unloaded", 1, home, {}, coordinator_epoch=2)
-    request = {"producer": "p", "timeout_us": 1_000_000, "sends": []}
-    history.asks("init-transactions", "app", request, "ok", request)
-    history.add("invoke", "txn", process=0, key="app", value=request)
-    history.add(
-        "fail", "txn", process=0, key="app", value=request, error="TRANSACTION_ABORTABLE", transaction_version=1
-    )
-    assert broken_rules(history.header, history.events, TransactionTimeouts) == rules
+def test_a_deposed_coordinator_is_no_reason_for_a_failed_verification():
+    history = ProducerHistory()
+    history.observe("txn-coordinator-loaded", 2, HOME, {}, coordinator_epoch=2)
+    history.begin()
+    history.fails("TRANSACTION_ABORTABLE")
+    assert broken_rules(history.header, history.events, TransactionTimeouts) == ["NoSpuriousFatalError"]
+
+
+@pytest.mark.parametrize(
+    ("asked", "is_slow", "is_over", "is_spurious"),
+    [
+        (1, False, False, False),
+        (None, True, False, False),
+        (None, False, False, True),
+        (2, False, False, True),
+        (1, True, True, True),
+    ],
+)
+def test_an_abort_that_was_not_written_may_fence_the_producer(asked, is_slow, is_over, is_spurious):
+    """asked: the broker that gets a rival's request. is_over: that was in an earlier, completed transaction."""
+    history = ProducerHistory()
+    history.idle()
+    history.writes_state("Ongoing", "add")
+    if asked is not None:
+        history.observe("txn-request", asked, "app", {"api": "init", "producer": [-1, -1], "request": 1})
+    if is_slow:
+        history.idle()
+    if is_over:
+        history.writes_state("CompleteCommit", "markers")
+    history.begin()
+    history.fails("PRODUCER_FENCED", fatal=True)
+    assert broken_rules(history.header, history.events, TransactionTimeouts) == ["NoSpuriousFatalError"] * is_spurious

@@ -1,0 +1,143 @@
+"""Finds what can have given a transactional producer an error about its id, its epoch or its sequence."""
+
+from collections.abc import Iterator, Sequence
+
+from fencepost.checkers.policy.causes import PRODUCER_EXPIRED, Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, State
+from fencepost.checkers.state.transactions import Transaction
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+
+#: The reasons for a state that takes the id from its producer.
+_TAKES_ID = ("init", "fence", "timeout", "expired")
+
+
+def has_lost_id(shared: SharedState, transaction: Transaction, granted: ev.InitTransactions) -> bool:
+    """Whether a rival, a timeout or an expiry took the id from the producer since it last had it for certain.
+
+    granted: the producer's initialisation. Losing the id explains no wrong sequence.
+    """
+    completion, since = transaction.completion, _held_since(shared, granted)
+    if completion.error == "OUT_OF_ORDER_SEQUENCE_NUMBER" and not completion.fatal:
+        return False
+    later = [state for state in shared.transaction_logs.states.get(transaction.id, ()) if state.event.index > since]
+    if any(state.why in _TAKES_ID for state in later):
+        return True
+    # In protocol version 1 a coordinator raises the epoch in memory, even if it cannot write the state.
+    is_fenced = completion.fatal or completion.error in ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH")
+    return (
+        transaction.version == 1
+        and is_fenced
+        and bool(shared.timeline.faults)
+        and any(
+            until.index > transaction.invocation.index and _was_due_to_abort(shared, first, until)
+            for first, until in _open_periods(later, completion)
+        )
+    )
+
+
+def _held_since(shared: SharedState, granted: ev.InitTransactions) -> int:
+    """Return the index at which the producer's last committed transaction began, or else at which it got its epoch."""
+    for each in reversed(shared.transactions.all):
+        if each.completion.producer == granted.producer and each.completion.type == OK and each.completion.sends:
+            return each.invocation.index
+    own = (
+        state.event.index
+        for state in shared.transaction_logs.states.get(granted.key, ())
+        if state.why == "init" and state.event.index < granted.index
+        if state.producer == (granted.producer_id, granted.producer_epoch)
+    )
+    return max(own, default=0)
+
+
+def _open_periods(states: Sequence[State], now: Event) -> Iterator[tuple[State, Event]]:
+    """Yield the first state of each transaction, and the event by which it was over."""
+    first = None
+    for state in states:
+        if first is None and state.name == ONGOING:
+            first = state
+        elif first is not None and state.name not in OPEN:
+            yield first, state.event
+            first = None
+    if first is not None:
+        yield first, now
+
+
+def _was_due_to_abort(shared: SharedState, first: State, until: Event) -> bool:
+    """Whether the open transaction outlasted its timeout, or its coordinator got a rival's InitProducerId."""
+    timeline, home = shared.timeline, first.partition.key
+    if until.time_us - first.event.time_us + shared.faults.clock_error_us >= first.event.timeout_us:
+        return True
+    for request in timeline.later(first.event.index, ev.TxnRequest, key=first.event.key):
+        if request.api == "init" and request.index < until.index and (*request.producer,) != first.producer:
+            role = timeline.last(
+                request.index, ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded, node=request.node, key=home
+            )
+            if isinstance(role, ev.TxnCoordinatorLoaded):
+                return True
+    return False
+
+
+def expiry_behind(shared: SharedState, transaction: Transaction, expiration_us: int) -> Cause | None:
+    """Return the expiry in a partition that explains the transaction's error, or None.
+
+    expiration_us: producer.id.expiration.ms. What a partition forgets earlier explains nothing.
+    """
+    error = transaction.completion.error
+    expiry: Event | None
+    if error == "INVALID_TXN_STATE":
+        expiry, what = _forgotten_verification(shared, transaction, expiration_us), "verification"
+    elif error == "OUT_OF_ORDER_SEQUENCE_NUMBER" and not transaction.completion.fatal:
+        found = (_forgotten_sequence(shared, transaction, key, expiration_us) for key in _unwritten(transaction))
+        expiry, what = next(filter(None, found), None), "sequence"
+    else:
+        return None
+    if expiry is None:
+        return None
+    words = f"At {seconds(expiry.time_us)} broker {expiry.node} forgot the producer's {what} in {expiry.key}"
+    return Cause(PRODUCER_EXPIRED, words, (expiry.index,))
+
+
+def _unwritten(transaction: Transaction) -> list[str]:
+    """Return the partitions of the sends that were not acknowledged."""
+    return list(dict.fromkeys(key for key, _, offset in transaction.completion.sends if offset is None))
+
+
+def _forgotten_verification(shared: SharedState, transaction: Transaction, expiration_us: int) -> Event | None:
+    """A batch whose verification has expired is refused. That is abortable for a send, and fatal for offsets."""
+    completion = transaction.completion
+    for expiry in shared.timeline.later(transaction.invocation.index, ev.VerificationExpired):
+        if completion.fatal:
+            is_refused = bool(completion.offsets) and expiry.key.rpartition("-")[0] == OFFSETS_TOPIC
+        else:
+            is_refused = expiry.key in _unwritten(transaction)
+        if is_refused and expiry.producer == completion.producer_id and expiry.age_us >= expiration_us:
+            return expiry
+    return None
+
+
+def _forgotten_sequence(shared: SharedState, transaction: Transaction, key: str, expiration_us: int) -> Event | None:
+    """A marker makes an expired producer known again, without a sequence. The leader then accepts only sequence 0.
+
+    This takes protocol version 1, in which the sequence continues from one transaction to the next.
+    """
+    timeline, producer = shared.timeline, (transaction.completion.producer_id, transaction.completion.producer_epoch)
+    written = [
+        each
+        for each in shared.transaction_logs.appended.values()
+        if each.partition.key == key and each.producer == producer
+    ]
+    batch = next((each.event for each in reversed(written) if each.verdict is None), None)
+    if batch is None or written[-1].verdict is None:
+        return None
+    leaders = {each.event.node for each in written if each.event.index > batch.index}
+    leaders.update(start.node for start in timeline.later(batch.index, ev.LeaderStart, key=key))
+    for expiry in timeline.later(batch.index, ev.ProducersExpired, key=key):
+        is_due = expiry.time_us - batch.time_us + shared.faults.clock_error_us >= expiration_us
+        is_before_marker = expiry.index < written[-1].event.index
+        if producer[0] in expiry.producer_ids and expiry.node in leaders and is_due and is_before_marker:
+            return expiry
+    return None
