@@ -65,6 +65,7 @@ from fencepost.checkers.kafka.replication.logs import Replication
 from fencepost.checkers.kafka.replication.min_isr import MinIsr
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
 from fencepost.checkers.kafka.run.gaps import BeyondPromises, RunGaps
+from fencepost.checkers.kafka.run.paired_operations import PairedOperations
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.run.unanswered_operations import UnansweredOperations
@@ -180,6 +181,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Application,
     ClientLibrary,
     ServedClients,
+    PairedOperations,
     UnansweredOperations,
     RequestedFaults,
     BeyondPromises,

@@ -19,6 +19,7 @@ _WHICH_CHECKS = {
     causes.NOT_OBSERVED.name: "without the data to compare",
     causes.POSTPONED.name: "of a deadline that a fault postponed",
     causes.DELETED_TOPIC.name: "of a deleted topic",
+    causes.NOT_YET_DUE.name: "of a change that was not yet due",
     causes.LOST_WITH_LOG.name: "of data that an expected loss took",
     causes.NODE_MISSING.name: "of a node that stayed down",
     causes.CATASTROPHE.name: "after a catastrophic fault",

@@ -21,7 +21,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.groups.rules import REPLAY
-from fencepost.checkers.policy.causes import NOT_OBSERVED, RESUMED_EPOCH
+from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE, RESUMED_EPOCH
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
@@ -46,6 +46,13 @@ TRANSACTION_STATE = Rule(
 #: Kafka keeps five batches of each producer.
 _RETAINED_BATCHES = 5
 _TOMBSTONE = "None"
+#: The rule for each kind of a coordinator's report.
+_OF_COORDINATORS = {
+    "groups": GROUP_STATE,
+    "loaded groups": GROUP_STATE,
+    "consumer groups": REPLAY,
+    "transactions": TRANSACTION_STATE,
+}
 
 
 class DerivedFromLogs(RowChecker):
@@ -59,6 +66,8 @@ class DerivedFromLogs(RowChecker):
         self._batches = ProducerBatches()
         #: log -> its end offset at an expiry -> the expired producers. A replica that replays its log has them again.
         self._expired: dict[ReplicaLog, dict[int, list[int]]] = {}
+        #: (broker, partition) for each log that was deleted since that broker last loaded it as a coordinator
+        self._deleted: set[tuple[int, str | None]] = set()
         #: (broker, partition) -> the topic id of the log that it opened last
         self._topic_ids: dict[tuple[int | None, str | None], str] = {}
         #: The index and the log of the last truncation. The report of that log follows at once, unless it is empty.
@@ -85,13 +94,24 @@ class DerivedFromLogs(RowChecker):
         self._expired.pop(self._log(event), None)
 
     @handles()
+    def _on_stopped(self, event: ev.ReplicaStopped) -> None:
+        if event.deleted:
+            self._deleted.add((event.node, event.key))
+
+    @handles()
+    def _on_loaded(self, event: ev.CoordinatorLoaded | ev.TxnCoordinatorLoaded) -> None:
+        self._deleted.discard((event.node, event.key))
+
+    @handles()
     def _on_report(self, event: ev.DerivedState) -> None:
         if event.what == "log":
             self._check_log(event, self._log(event))
-        elif event.what in ("groups", "loaded groups", "consumer groups"):
-            self._check_groups(event)
+        elif event.what in _OF_COORDINATORS and (event.node, event.key) in self._deleted:
+            self.skip(_OF_COORDINATORS[event.what], NOT_YET_DUE)  # It may not know yet that its log is gone.
         elif event.what == "transactions":
             self._check_transactions(event)
+        elif event.what in _OF_COORDINATORS:
+            self._check_groups(event)
 
     def _log(self, event: ev.ReplicaEvent | ev.DerivedState) -> ReplicaLog:
         return self.state.ledger.of(event).replicas[event.node]
@@ -154,8 +174,7 @@ class DerivedFromLogs(RowChecker):
             for name, value in last.items()
             if value != _TOMBSTONE and name not in event.unsettled
         }
-        if not log.deleted:
-            self.compare(TRANSACTION_STATE, event, event.rows, expected, "the last records in its log")
+        self.compare(TRANSACTION_STATE, event, event.rows, expected, "the last records in its log")
 
     def _replay_offsets(self, event: ev.DerivedState, log: ReplicaLog) -> Rows:
         """Replay the offsets. Those of a transaction count from its COMMIT marker, unless a later record has won."""
@@ -188,8 +207,6 @@ class DerivedFromLogs(RowChecker):
 
     def _check_groups(self, event: ev.DerivedState) -> None:
         log = self._coordinator_log(event)
-        if log.deleted:
-            return  # The coordinator may not know yet that its log is gone.
         if event.what == "consumer groups":
             expected = _replay_consumer_groups(log.kept_entries())
             self.compare(REPLAY, event, event.rows, expected, "a replay of its log")

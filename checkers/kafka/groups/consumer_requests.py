@@ -13,6 +13,7 @@ from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.coordinators import is_entitled
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
 from fencepost.checkers.kafka.offsets.generations import STALE
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 
@@ -151,7 +152,9 @@ class ConsumerRequests(ExchangeChecker):
             return f"and gave it epoch {response.generation} instead of {member['epoch']}"
         old = member if before is None else before.members.get(name, member)
         topics = {*(old["topics"] if request.topics is None else request.topics)}
-        if topics != {*member["topics"]} and request.key not in self._with_regex:
+        if topics != {*member["topics"]} and request.key in self._with_regex:
+            self.skip(TRUE_RESPONSE, NOT_OBSERVED)
+        elif topics != {*member["topics"]}:
             return f"but has its subscription as {member['topics']} instead of {sorted(topics)}"
         return None if api == "join" else _assignment_problem(old, member, request, response)
 

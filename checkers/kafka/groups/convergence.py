@@ -12,23 +12,26 @@ busy, or waits in a slow operation, or while an ACL denies a request to the grou
 *GroupEventuallyConverges.* A finding is an expected loss if the surviving nodes cannot serve the group's partition of
 __consumer_offsets, or if that partition has lost a record about one of its members, which has heard nothing new since.
 
-*GroupEventuallyConverges.* Kafka does not promise these for a classic group, so they are not required:
+*GroupEventuallyConverges.* Kafka does not promise these for a classic group, so they are counted as not checked:
 
 - A member whose JoinGroup has no response counts as absent until that request times out.
-- The changed subscription of a replaced static member takes effect only at the next rebalance.
+- The successor of a static member starts no rebalance, even for a topic that it no longer reads or a partition that the
+  last assignment lacks.
 - The leader notices new partitions only when its metadata expires.
 
 *GroupEventuallyConverges.* A group with a pipeline's worker is counted as `not-observed`, because a worker does not
 report its partitions.
 """
 
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import CONVERGES
-from fencepost.checkers.policy.causes import BUSY_APPLICATION, NOT_OBSERVED, Cause
+from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
+from fencepost.checkers.policy.causes import BUSY_APPLICATION, NOT_OBSERVED, NOT_YET_DUE, POSTPONED, Cause, Reason
 from fencepost.checkers.state.group_losses import loss_of_group
 from fencepost.checkers.state.metadata_view import key_of, topic_of
 from fencepost.checkers.state.roles import Consumer
@@ -54,6 +57,7 @@ class _Group:
     loaded_us: when a coordinator last loaded it. joins_us: member id -> its last JoinGroup before the heal.
     unled_since_us: its last snapshot, until a classic generation has a leader that watches the topics.
     is_replaced: a static member of the classic group was replaced without a rebalance.
+    assigned: the partitions in its last classic assignment. unchecked: why its last check was incomplete.
     is_exempt: it is not checked, because it has consumers that report nothing, or because of a violation.
     """
 
@@ -68,6 +72,8 @@ class _Group:
     has_converged: bool = False
     is_exempt: bool = False
     is_replaced: bool = False
+    assigned: frozenset[str] = frozenset()
+    unchecked: Reason | None = None
 
 
 class Convergence(ConsumerChecker):
@@ -93,6 +99,8 @@ class Convergence(ConsumerChecker):
         self._clients: list[int] = header.get("clients") or []
         #: process -> its open operation
         self._open: dict[int, ev.KafkaOperation] = {}
+        #: Why the last call of `_problem` has left something out.
+        self._left_out: Reason | None = None
 
     def before(self, event: Event) -> None:
         heal = self.state.faults.heal
@@ -102,15 +110,17 @@ class Convergence(ConsumerChecker):
         for name, group in self._groups.items():
             changed_us = max(group.changed.time_us, group.busy_until_us, group.loaded_us, heal.time_us)
             is_quiet = event.time_us >= max(changed_us + self._bound_us, heal.time_us + heal.quiet_us // 2)
-            is_due = is_quiet and (is_end or event.time_us >= group.looked_us + _RECHECK_US)
+            is_due = (is_quiet or group.unchecked) and (is_end or event.time_us >= group.looked_us + _RECHECK_US)
             if group.is_exempt or (group.has_converged and not is_due):
                 continue
             group.looked_us = event.time_us
             if any(self._blocks(invocation, name, event.time_us) for invocation in self._open.values()):
                 group.busy_until_us = max(group.busy_until_us, event.time_us)
             elif (problem := self._problem(name, group, event.time_us)) is None:
-                group.has_converged = True
-            elif is_quiet or (is_end and event.time_us >= group.busy_until_us + self._bound_us):
+                group.has_converged, group.unchecked = True, self._left_out
+            elif is_quiet or (
+                is_end and not group.has_converged and event.time_us >= group.busy_until_us + self._bound_us
+            ):
                 self._report(name, group, problem, is_quiet, heal, event)
 
     @handles()
@@ -120,6 +130,8 @@ class Convergence(ConsumerChecker):
                 self.skip(CONVERGES, NOT_OBSERVED)
             elif not (group.has_converged or group.is_exempt) and end.time_us < group.busy_until_us + self._bound_us:
                 self.skip(CONVERGES, BUSY_APPLICATION)
+            elif group.unchecked and not group.is_exempt:
+                self.skip(CONVERGES, group.unchecked)
 
     @handles()
     def _on_decision(self, event: ev.Authorised) -> None:
@@ -163,12 +175,25 @@ class Convergence(ConsumerChecker):
             return
         if isinstance(event, ev.ConsumerGroupChanged):
             group.snapshot, group.is_replaced = None if event.is_dropped else event, False
-            group.unled_since_us = event.time_us
+            group.unled_since_us, group.assigned = event.time_us, frozenset()
         elif isinstance(event, ev.GroupGeneration):
             group.snapshot, group.unled_since_us, group.is_replaced = None, None, False
         elif event.why == "replaced" and group.snapshot is None:
             group.is_replaced |= not isinstance(group.changed, ev.ConsumerGroupChanged)
         group.changed, group.coordinator_epoch = event, event.coordinator_epoch
+
+    @handles()
+    def _on_assignment(self, event: ev.GroupAssignment) -> None:
+        self._note_assignment(event.key, event.coordinator_epoch, event.assignment.values())
+
+    @handles()
+    def _on_report(self, report: ev.DerivedState) -> None:
+        for name, (_, assignment) in loaded_groups(report).items():
+            self._note_assignment(name, report.coordinator_epoch, assignment.values())
+
+    def _note_assignment(self, name: str, coordinator_epoch: int, shares: Iterable[Sequence[str]]) -> None:
+        if (group := self._groups.get(name)) is not None and coordinator_epoch >= group.coordinator_epoch:
+            group.assigned = frozenset(partition for share in shares for partition in share)
 
     def _blocks(self, invocation: ev.KafkaOperation, group: str, now_us: int) -> bool:
         """Return whether the operation has long kept a consumer of the group from polling.
@@ -220,20 +245,22 @@ class Convergence(ConsumerChecker):
 
     def _problem(self, name: str, group: _Group, now_us: int) -> str | None:
         """Return a clause that says how the group differs from a converged one, or None."""
+        self._left_out = None
         consumers = [one for one in self.consumers_of(name) if self._is_present(one, group, now_us)]
         for consumer in consumers:
             if consumer.status != "joined":
                 return f"{consumer} has not joined"
         topics = {topic: None for one in consumers if one.state for topic in one.state.topics}
         if any(now_us - self._topic_changed_us.get(topic, -self._bound_us) < self._bound_us for topic in topics):
+            self._left_out = NOT_YET_DUE
             return None
         for partition in (partition for topic in topics for partition in self._partitions_of(topic)):
             owners = [str(consumer) for consumer in consumers if partition in consumer.owned]
             if len(owners) > 1:
                 return f"{' and '.join(owners)} own {partition}"
-            if not owners and not group.is_replaced and self._is_noticed(partition, group, consumers, now_us):
-                if self._is_half_deleted(name, partition):
-                    continue
+            if not owners and not self._is_noticed(partition, group, consumers, now_us):
+                self._left_out = NOT_YET_DUE
+            elif not owners and not self._is_half_deleted(name, partition):
                 return f"no consumer owns {partition}"
         return self._target_problem(group.snapshot, consumers) if group.snapshot and consumers else None
 
@@ -253,11 +280,18 @@ class Convergence(ConsumerChecker):
             return False
         is_classic_join = consumer.status == "joining" and state.protocol == "classic"
         sent_us = max(state.time_us, group.joins_us.get(state.member, 0))  # a retry has its own timeout
-        return not is_classic_join or now_us - sent_us > self._join_timeout_us
+        if is_classic_join and now_us - sent_us <= self._join_timeout_us:
+            self._left_out = POSTPONED
+            return False
+        return True
 
     def _is_noticed(self, partition: str, group: _Group, consumers: list[Consumer], now_us: int) -> bool:
         """Return whether the group must know the partition. A coordinator looks for it in the consumer protocol."""
         topic, _, index = partition.rpartition("-")
+        if group.is_replaced and (
+            partition not in group.assigned or any(one.state and topic not in one.state.topics for one in consumers)
+        ):
+            return False
         changed_us = self._topic_changed_us[topic]
         if group.unled_since_us is None:
             return int(index) < self._fewest[topic] or now_us - changed_us > self._metadata_age_us

@@ -10,11 +10,12 @@ not returned. If the consumer dies now, the group never gets that record.
 the response. The next owner returns that record again (KAFKA-14196).
 
 *AutoCommitNotAhead*, *CleanHandOver.* Consumers are taken to start at the earliest offset. A partition is counted as
-not checked if a client asked to delete its topic, or set its offset from outside the group or in a transaction. After a
+not checked from when a client asks to delete its topic, or to set its offset from outside the group or in a
+transaction. So is a hand-over while a commit or a deletion of the group's offsets is indeterminate. After a
 loss, only findings about the lost offsets are tolerated, and a repetition if the group's commit was lost.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -25,6 +26,7 @@ from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, NOT_AHEAD
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.group_losses import loss_at, loss_of_group
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
@@ -43,6 +45,7 @@ class _Partition:
     in_doubt: the members that have had an indeterminate commit since they got the partition.
     handed: a revocation with a commit and what that owner had read, until the next owner returns records.
     gaps: (the last offset of one owner, the first of the next, the revocation, the poll).
+    moved: the index of the first commit from outside the group.
     """
 
     returned: dict[int, Event] = field(default_factory=dict)
@@ -51,7 +54,7 @@ class _Partition:
     in_doubt: set[str] = field(default_factory=set)
     handed: tuple[ev.ConsumerRebalanced, dict[int, str]] | None = None
     gaps: list[tuple[int, int, ev.ConsumerRebalanced, ev.Poll]] = field(default_factory=list)
-    is_exempt: bool = False
+    moved: int = NOW
 
 
 class Delivery(ConsumerChecker):
@@ -68,23 +71,33 @@ class Delivery(ConsumerChecker):
         #: partition -> offset -> the acknowledgement of a record there
         self._written: dict[str, dict[int, Event]] = {}
         self._open: dict[int, Event] = {}
-        #: The groups that report their rebalances; those whose offsets a client asked to delete; those that are also
-        #: read in transactions; the topics that a client asked to delete.
+        #: The groups that report their rebalances.
         self._reporting: set[str] = set()
-        self._reset: set[str] = set()
-        self._transactional: set[str] = set()
-        self._deleted: set[str] = set()
+        #: group -> the number of open or indeterminate deletions of its offsets
+        self._resets = Counter[str]()
+        #: group -> the index of its first transaction; topic -> that of the first request to delete it
+        self._transactional: dict[str, int] = {}
+        self._deleted: dict[str, int] = {}
 
     @handles()
     def _on_expired(self, event: ev.OffsetExpired) -> None:
         self._partitions[event.key, event.of or ""].handed = None
 
     @handles()
-    def _on_exemption(self, event: ev.DeleteTopic | ev.DeleteOffsets | ev.DeleteGroup | ev.Txn) -> None:
+    def _on_exemption(self, event: ev.DeleteTopic | ev.Txn) -> None:
         if isinstance(event, ev.Txn):
-            self._transactional.add(event.group or "")
+            self._transactional.setdefault(event.group or "", event.index)
         else:
-            (self._deleted if isinstance(event, ev.DeleteTopic) else self._reset).add(event.key)
+            self._deleted.setdefault(event.key, event.index)
+
+    @handles()
+    def _on_reset(self, event: ev.DeleteOffsets | ev.DeleteGroup) -> None:
+        """After a deletion, the next owner may repeat what was read before it."""
+        if event.type != INFO:
+            self._resets[event.key] += 1 if event.type == INVOKE else -1
+        for (group, _), partition in self._partitions.items() if event.type == OK else ():
+            if group == event.key:
+                partition.handed, partition.read = None, {}
 
     @handles(OK)
     def _on_fetch(self, event: ev.OffsetFetch) -> None:
@@ -111,7 +124,8 @@ class Delivery(ConsumerChecker):
         member = event.member or ""
         for name, offset in (event.offsets or {}).items():
             partition = self._partitions[event.key, name]
-            partition.is_exempt |= not member
+            if not member:
+                partition.moved = min(partition.moved, event.index)
             if event.type == OK:
                 partition.commits.append((offset, event))
             elif event.type == INFO:
@@ -134,7 +148,9 @@ class Delivery(ConsumerChecker):
                 isinstance(one, ev.CommitOffsets) and one.member == event.member for one in self._open.values()
             )
             partition.in_doubt.discard(event.member)
-            if read and event.committed and not is_in_doubt:
+            if read and event.committed and is_in_doubt:
+                self.skip(HAND_OVER, NOT_OBSERVED)
+            elif read and event.committed:
                 partition.handed = event, read
 
     def _on_poll(self, invocation: Event, event: ev.Poll) -> None:
@@ -165,7 +181,10 @@ class Delivery(ConsumerChecker):
     def _check_first_records(self, group: str, key: str, partition: _Partition, poll: ev.Poll) -> None:
         assert partition.handed is not None
         (revocation, read), partition.handed, records = partition.handed, None, poll.records[key]
-        if not self._is_checked(HAND_OVER, group, key):
+        if self._checked_until(HAND_OVER, group, key) < NOW:
+            return
+        if self._resets[group]:
+            self.skip(HAND_OVER, NOT_OBSERVED)
             return
         partition.gaps.append((max(read), records[0][0], revocation, poll))
         repeated = [offset for offset, record in records if read.get(offset) == record]
@@ -182,31 +201,27 @@ class Delivery(ConsumerChecker):
                 cause=cause if cause.explanation else loss_of_group(self.header, self.state, group, revocation, key),
             )
 
-    def _is_checked(self, rule: Rule, group: str, key: str) -> bool:
-        """Whether the rule can be checked for a group that reports its rebalances. If not, that is counted."""
-        if group not in self._reporting:
-            return False
-        is_moved = self._partitions[group, key].is_exempt or (rule is HAND_OVER and group in self._reset)
-        if topic_of(key) in self._deleted:
-            self.skip(rule, DELETED_TOPIC)
-        elif group in self._transactional or is_moved:
-            self.skip(rule, NOT_OBSERVED)
-        else:
-            return True
-        return False
+    def _checked_until(self, rule: Rule, group: str, key: str) -> int:
+        """Return the index of the event from which the rule cannot be checked, and count that; else `NOW`."""
+        deleted = self._deleted.get(topic_of(key), NOW)
+        moved = min(self._partitions[group, key].moved, self._transactional.get(group, NOW))
+        if min(deleted, moved) < NOW:
+            self.skip(rule, DELETED_TOPIC if deleted < NOW else NOT_OBSERVED)
+        return min(deleted, moved)
 
     def finish(self) -> Result:
         for (group, key), partition in self._partitions.items():
-            if self._is_checked(NOT_AHEAD, group, key):
-                self._check_skipped(group, key, partition)
+            if group in self._reporting:
+                self._check_skipped(group, key, partition, self._checked_until(NOT_AHEAD, group, key))
         return super().finish() if self._reporting else self.not_applicable()
 
-    def _check_skipped(self, group: str, key: str, partition: _Partition) -> None:
+    def _check_skipped(self, group: str, key: str, partition: _Partition, until: int) -> None:
         """An offset without a known record may be a transaction's marker, which no poll returns."""
-        known = {**self._written.get(key, {}), **partition.returned}
+        records = (*self._written.get(key, {}).items(), *partition.returned.items())
+        known = {offset: event for offset, event in records if event.index < until}
         offsets = sorted(known, reverse=True)
         for committed, event in partition.commits:
-            while offsets and offsets[-1] < committed:
+            while offsets and offsets[-1] < committed and event.index < until:
                 offset = offsets.pop()
                 if offset in partition.returned and partition.returned[offset].index < event.index:
                     continue

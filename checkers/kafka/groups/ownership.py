@@ -15,7 +15,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
-from fencepost.checkers.policy.causes import DELETED_TOPIC
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state.group_losses import loss_of_group
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.roles import Consumer
@@ -76,6 +76,12 @@ class Ownership(ConsumerChecker):
             member = group, event.member or ""
             self._void[member], self._removed[member] = event.group_epoch, event
 
+    @handles()
+    def _on_tombstone(self, event: ev.Tombstone) -> None:
+        """The next group of that name starts at generation 1."""
+        if event.of is None and event.error is None:
+            self._void_in_group.pop(event.key, None)
+
     def _is_void(self, consumer: Consumer) -> bool:
         return consumer.generation <= max(
             self._void.get((consumer.group, consumer.member), -1), self._void_in_group.get(consumer.group, -1)
@@ -101,14 +107,16 @@ class Ownership(ConsumerChecker):
     def _check_gain(self, partition: str, gain: ev.ConsumerRebalanced, consumer: Consumer, other: Consumer) -> None:
         topic = topic_of(partition)
         ids = [event.topic_ids.get(topic) for event in (gain, other.owned[partition])]
-        if (None in ids or ids[0] != ids[1]) and self.state.ledger.requests.deletions(topic):
-            self.skip(DOUBLE_OWNER, DELETED_TOPIC)
-            return
         in_consumer_group = [self._is_in_consumer_group(one) for one in (consumer, other)]
-        if all(in_consumer_group) or (not any(in_consumer_group) and consumer.generation == other.generation):
+        may_differ = any(in_consumer_group) and (None in ids or ids[0] != ids[1])  # a classic group knows only names
+        if may_differ and self.state.ledger.requests.deletions(topic):
+            self.skip(DOUBLE_OWNER, DELETED_TOPIC)
+        elif all(in_consumer_group) or (not any(in_consumer_group) and consumer.generation == other.generation):
             self._report_double(partition, gain, other, gain, other.owned[partition].index)
         elif not any(in_consumer_group):
             self._overtaken.setdefault(other.name, []).append((partition, gain))
+        else:
+            self.skip(DOUBLE_OWNER, NOT_OBSERVED)
 
     def _report_double(
         self, partition: str, gain: ev.ConsumerRebalanced, owner: Consumer, event: Event, *others: int

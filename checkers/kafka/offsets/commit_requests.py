@@ -1,7 +1,7 @@
 """Compares a coordinator's commits and expiries with the requests that it got.
 
 *CommitAppendedAsSent.* Example: a coordinator drops the member id of a transaction's commit, and so accepts it from a
-member that it has removed. A commit of which some offsets were refused is not checked.
+member that it has removed. A commit of which some offsets were refused is counted as not checked.
 
 *OffsetKeptForRetention.* The retention counts from the commit, or from when a classic group became empty. A commit may
 have its own. Example: a new coordinator forgets when the group became empty, and counts from its last commit.
@@ -15,6 +15,7 @@ from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -70,7 +71,9 @@ class CommitRequests(ExchangeChecker):
     @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
         request: ev.GroupRequest = self.state.exchanges.answered
-        if request.offsets and response.error is None and not response.partial and request.index not in self._appended:
+        if response.partial:
+            self.skip(AS_SENT, NOT_OBSERVED)
+        elif request.offsets and response.error is None and request.index not in self._appended:
             did = (
                 f"acknowledged the commit of {dict(request.offsets)} by {request.member or 'no member'} in generation "
                 f"{request.generation}, but had appended no such commit"
@@ -106,6 +109,7 @@ class CommitRequests(ExchangeChecker):
         commits = reversed(self._commits.get((event.key, event.of), ()))
         commit = next((one for one in commits if one.entry is not None and log.holds(one.entry)), None)
         if commit is None:
+            self.skip(RETAINED, NOT_OBSERVED)
             return
         retention_us, place = self.header["timing"]["offsets_retention_us"], (event.node, event.key)
         since = min([commit.event, *self.state.timeline.all(ev.GroupMemberRemoved, key=event.key)[:1]])

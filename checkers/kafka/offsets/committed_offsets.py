@@ -11,7 +11,7 @@ it has truncated, and which no leader has committed (KAFKA-20634). The next comm
 
 *CommittedOffsetReadable.* An offset may disappear if it expires or is deleted. These are exempt too:
 
-- A fetch without requireStable, until the high watermark covers what the coordinator loaded.
+- A fetch without requireStable may return an older commit, until the high watermark covers what the coordinator loaded.
 - The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
 - A commit whose record was lost in an expected loss.
 - A commit that compaction had removed from the log that the coordinator loaded, if a later commit, which replaced it,
@@ -32,7 +32,7 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
-from fencepost.checkers.policy.causes import LOST_WITH_LOG
+from fencepost.checkers.policy.causes import LOST_WITH_LOG, NOT_YET_DUE
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
@@ -190,11 +190,11 @@ class CommittedOffsets(Generations):
             for partition, offset in event.offsets_in(ZOOKEEPER).items():
                 self._check_fetch((ZOOKEEPER, group, partition), offset, zxids[partition], invocation, event)
         epoch = None if event.coordinator_epoch < 0 else event.coordinator_epoch
-        stable = invocation.require_stable
-        if not event.is_from_coordinator or (not stable and not self._has_settled(group, epoch, invocation)):
+        if not event.is_from_coordinator:
             return
+        may_lag = not invocation.require_stable and not self._has_settled(group, epoch, invocation)
         for partition, offset in event.offsets_in(KAFKA).items():
-            self._check_fetch((KAFKA, group, partition), offset, epoch, invocation, event)
+            self._check_fetch((KAFKA, group, partition), offset, epoch, invocation, event, may_lag)
 
     def _has_settled(self, group: str, epoch: int | None, invocation: Event) -> bool:
         """Whether the high watermark covered what the coordinator loaded before the fetch started."""
@@ -202,9 +202,18 @@ class CommittedOffsets(Generations):
         return settled is not None and settled < invocation.index
 
     def _check_fetch(
-        self, place: tuple[str, str, str], offset: int, epoch: int | None, invocation: Event, event: Event
+        self,
+        place: tuple[str, str, str],
+        offset: int,
+        epoch: int | None,
+        invocation: Event,
+        event: Event,
+        may_lag: bool = False,
     ) -> None:
-        """place: (store, group, topic-partition). epoch: the coordinator epoch, or the server's last zxid."""
+        """place: (store, group, topic-partition). epoch: the coordinator epoch, or the server's last zxid.
+
+        may_lag: the fetch may return any earlier commit.
+        """
         known = self._commits.get(place, [])
         possible: list[_Commit] = []
         required: _Commit | None = None
@@ -215,6 +224,9 @@ class CommittedOffsets(Generations):
                 return
             possible.append(commit)
             if commit.ok is None or commit.ok >= invocation.index:
+                continue
+            if may_lag:
+                self.skip(READABLE, NOT_YET_DUE)
                 continue
             if self._is_required(commit, event) and not self._was_replaced_by_lost(commit, possible[:-1], epoch, event):
                 required = commit

@@ -23,6 +23,7 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.entries import REQUESTED
 from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
@@ -112,7 +113,7 @@ class OffsetDeletions(BaseChecker):
         if event.error is not None:
             self._refusals[group, partition or ""] = event.index
             return
-        if event.f == "offset-deleted" and not self._is_requested(group, partition):
+        if isinstance(event, ev.OffsetDeleted) and not self._is_requested(event):
             what = "group" if partition is None else f"offset of {partition} of group"
             self.report(
                 REQUESTED,
@@ -126,10 +127,10 @@ class OffsetDeletions(BaseChecker):
             tombstone = None if log is None or entry is None else (log, entry)
             self._add((group, partition), _Deletion(event.index, event, event.coordinator_epoch, tombstone))
 
-    def _is_requested(self, group: str, partition: str | None) -> bool:
-        if partition is not None and self.state.ledger.requests.deletions(_topic(partition)):
-            return True
-        return any(_deletes(invocation, partition) for invocation in self._requests.get(group, ()))
+    def _is_requested(self, event: ev.OffsetDeleted) -> bool:
+        if event.why == "topic":
+            return bool(self.state.ledger.requests.deletions(_topic(event.of or "")))
+        return any(_deletes(invocation, event.of) for invocation in self._requests.get(event.key, ()))
 
     @handles()
     def _on_replica_stopped(self, event: ev.ReplicaStopped) -> None:
@@ -137,11 +138,15 @@ class OffsetDeletions(BaseChecker):
         created = self.state.metadata.created.get(topic_id, event.index)
         requests = self.state.ledger.requests.deletions(topic)
         asked = [request.invoked for request in requests if request.invoked > created]
-        if not asked or not event.deleted or self.state.may_be_migrating(event.node):
+        if not asked or not event.deleted:
             return
         for place, commits in self._commits.items():
             last = commits[-1]
-            if _topic(place[1]) == topic and last.node == event.node and created < last.index < asked[0]:
+            if _topic(place[1]) != topic or last.node != event.node or not created < last.index < asked[0]:
+                continue
+            if self.state.may_be_migrating(event.node):
+                self.skip(STAYS_DELETED, NOT_OBSERVED)
+            else:
                 self._add(place, _Deletion(last.index + 1, event, last.coordinator_epoch, topic_id=topic_id))
 
     # --- clients --------------------------------------------------------------------------------------------------

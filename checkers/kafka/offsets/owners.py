@@ -23,6 +23,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.generations import STALE
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -92,9 +93,11 @@ class OffsetOwners(BaseChecker):
         if owner is None or owner.session == event.session:
             return
         invocation = self._author(event.key, partition, offset)
-        if invocation is None or (member := invocation.member) == owner.owner:
-            # No single open commit matches, or the owner wrote from a new session while its old one still exists.
+        if invocation is None:
+            self.skip(STALE, NOT_OBSERVED)
             return
+        if (member := invocation.member) == owner.owner:
+            return  # The owner wrote from a new session while its old one still exists.
         description = (
             f"Consumer {member} of group {event.key} committed offset {offset} of {partition} at "
             f"{seconds(event.time_us)}, but {owner.owner} has owned it since {seconds(owner.time_us)}"

@@ -288,7 +288,10 @@ class Liveness(RecoveryChecker):
             failed, hanging = attempts.count_failures(
                 metadata.created_us.get(names.get(place, ""), 0), end.time_us - self.header.get("api_timeout_us", 0)
             )
-            if not failed + hanging or (about == "partition" and key not in names) or self._is_impossible(attempts):
+            if (about == "partition" and key not in names) or self._is_impossible(attempts):
+                continue
+            if not failed + hanging:
+                self.skip(rule, causes.NOT_OBSERVED)
                 continue
             last = "is still open" if hanging else f"ended with {attempts.error}"
             what = f"no {words} {key} has succeeded in {count(failed + hanging, 'attempt')}. The last one {last}"
@@ -297,7 +300,9 @@ class Liveness(RecoveryChecker):
             cause = cause if cause.reason else blocked_by_transaction(self.state, survivors, rule, [place])
             self.report_unrecovered(rule, what, attempts.event, key=key, cause=cause)
         for key, written, polls in self._operations.unconsumed():
-            if key in names:
+            if key in names and polls is None:
+                self.skip(CONSUMED, causes.NOT_OBSERVED)
+            elif key in names:
                 what = (
                     f"none of {polls} polls has returned a record of {key} since a write to it was acknowledged at "
                     f"{seconds(written.time_us)}"

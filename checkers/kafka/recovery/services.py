@@ -12,6 +12,9 @@ a permanent refusal, such as a denial, counts as one. These are not failures:
 - a client's first error about a stale leader or generation;
 - a request still open at the end, within its timeout;
 - a request that began before its topic existed.
+
+*EventuallyWriteAcked*, *GroupEventuallyJoined*, *CommitEventuallyAccepted*, *CommitEventuallyReadable*,
+*EventuallyReadable*, *EventuallyAdministered.* If there are only such requests, the rule is counted as not checked.
 """
 
 from collections import Counter, defaultdict
@@ -231,9 +234,10 @@ class LateOperations(Consumer):
             if not attempts.answered:
                 yield operation, key, attempts
 
-    def unconsumed(self) -> Iterator[tuple[str, Event, int]]:
+    def unconsumed(self) -> Iterator[tuple[str, Event, int | None]]:
         """Yield (partition, late write, number of later polls) for subscribed partitions that no poll returned.
 
+        The number is None if these polls prove nothing, or if a client may not read the topic.
         Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
         too. So must its owner, if that is known; `GroupEventuallyConverges` checks that there is one. The first poll
         that meets a dead connection does not count.
@@ -241,11 +245,11 @@ class LateOperations(Consumer):
         """
         for key, written in sorted(self._written.items()):
             topic = topic_of(key)
-            if topic not in self._subscribed or topic in self._denied or self._read_by_owners.get(key, 2) < 2:
+            if topic not in self._subscribed or key in self._consumed:
                 continue
             polled = self._polled[key]
-            if key not in self._consumed and all(polled[client] >= 2 for client in self._consumers):
-                yield key, written, polled.total()
+            fewest = min([self._read_by_owners.get(key, 2), *(polled[client] for client in self._consumers)])
+            yield key, written, polled.total() if fewest >= 2 and topic not in self._denied else None
 
 
 def _shows_recovery(invocation: Event) -> bool:

@@ -402,7 +402,7 @@ def converged(history: Cluster, stuck: list[str], denied_s: int = 0, **heal: Any
         history.observe("consumer-state", 1001, group, value)
     history.add(FAULT, "heal", value={"quiet_us": 6 * SECOND, **heal})
     for second in range(6):
-        history.observe("authorised", 1, f"group:{stuck[0]}", {"allowed": second >= denied_s})
+        history.observe("authorised", 1, "group:billing", {"allowed": second >= denied_s})
         history.wait(1)
     history.add(FAULT, "quiet-end", value={"nodes": {}})
     return checked(history.header, history.events, "convergence")
@@ -460,6 +460,22 @@ def group_with_worker(bug):
         gains(history, "c", "audit")
     history.add(INVOKE, "txn", process=1, key="app", value={"group": "billing", "transform": True})
     return converged(history, ["billing"] if bug is None else ["billing", "audit"])
+
+
+@scenario(causes.NOT_YET_DUE, "GroupEventuallyConverges")
+def replaced_static_member(bug):
+    """Its successor owns nothing. Beside: the last assignment has orders-0. After: a rebalance has followed."""
+    history = Cluster()
+    epochs = {"coordinator_epoch": 0, "generation": 1}
+    history.observe("group-member-removed", 1, "billing", {"member": "a", "instance": "i", "why": "replaced"}, **epochs)
+    if bug == BESIDE:
+        history.observe("group-assignment", 1, "billing", {"assignment": {"a": [KEY]}}, **epochs)
+    elif bug == AFTER:
+        history.observe("group-generation", 1, "billing", {"members": {"b": "i"}, "leader": "b"}, **epochs)
+    value = {"consumer": "c", "member": "b", "protocol": "classic", "topics": ["orders"], "state": "joined"}
+    history.observe("consumer-state", 1001, "billing", value)
+    history.wait(3)
+    return converged(history, [])
 
 
 @scenario(causes.DELETED_TOPIC, "WeakIsr")

@@ -188,3 +188,13 @@ def test_an_offset_of_a_transaction_counts_from_its_commit_unless_a_later_one_ex
         )
     rows = {"latest offset/g/a-1": "3", **rows}
     assert broken(history, what="groups", offset=0, rows=rows) == ["GroupStateMatchesLog"] * is_wrong
+
+
+@pytest.mark.parametrize(("is_loaded_again", "expected"), [(False, []), (True, ["ReplayEqualsMemory"])])
+def test_a_coordinator_whose_log_was_deleted_is_checked_from_its_next_load(is_loaded_again, expected) -> None:
+    history = PartitionHistory()
+    history.about("replica-stopped", 1, {"deleted": True})
+    history.opened(1, 0)
+    if is_loaded_again:
+        history.about("coordinator-loaded", 1, {"loaded_to": 0, "log_end_offset": 0}, coordinator_epoch=2)
+    assert broken(history, what="consumer groups", rows={"g#group": "e2[]"}) == expected

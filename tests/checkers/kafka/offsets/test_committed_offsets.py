@@ -254,6 +254,13 @@ def test_an_unstable_fetch_counts_once_the_high_watermark_covers_what_was_loaded
     assert ("CommittedOffsetReadable" in history.rules()) is broken
 
 
+def test_an_unstable_fetch_may_lag_but_not_invent_an_offset() -> None:
+    history = Offsets()
+    history.commits(7, 31)
+    history.fetches(8, epoch=5, stable=False)
+    assert "CommittedOffsetReadable" in history.rules()
+
+
 @pytest.mark.parametrize("asked", [True, False])
 def test_a_commit_is_not_required_after_an_expected_loss_of_its_record(asked: bool) -> None:
     """The record is in orders-0 here, so that an unclean election in this history can lose it."""

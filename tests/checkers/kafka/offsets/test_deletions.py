@@ -34,8 +34,8 @@ class Committed(PartitionHistory):
         value = {"offsets": {KEY: 7}, "record_offsets": {KEY: 0}, "partition": HOME}
         self.observe("offset-commit-accepted", 1, "g", value, coordinator_epoch=4)
 
-    def tombstone(self, f: str, error: str | None = None) -> None:
-        value = {"of": KEY, "partition": HOME, "record_offset": 1}
+    def tombstone(self, f: str, error: str | None = None, why: str = "topic") -> None:
+        value = {"of": KEY, "partition": HOME, "record_offset": 1, "why": why}
         self.add("observe", f, node=1, key="g", value=value, error=error, coordinator_epoch=4)
 
     def fetched(self, offset: int = 7, epoch: int = 4, stable: bool = True) -> list[str]:
@@ -142,5 +142,12 @@ def test_a_coordinator_that_saw_the_deletion_of_a_topic_deletes_its_offsets(node
 def test_a_tombstone_needs_a_request(f, key, partition, is_requested):
     history = Committed()
     history.add("invoke", f, process=0, key=key, value={"partitions": [partition]})
-    history.tombstone("offset-deleted")
+    history.tombstone("offset-deleted", why=f.removeprefix("delete-"))
     assert history.fetched(-1) == ([] if is_requested else ["DeletionRequested"])
+
+
+def test_the_deletion_of_a_topic_explains_only_its_own_tombstones():
+    history = Committed()
+    history.add("invoke", "delete-topic", process=0, key=TOPIC, value={})
+    history.tombstone("offset-deleted", why="group")
+    assert history.fetched(-1) == ["DeletionRequested"]
