@@ -35,7 +35,9 @@ RETRY_DUPLICATE = Reason("duplicate-without-idempotence", "A producer without id
 WEAK_ACKS = Reason("weak-acks", "A hand-written produce with `acks=0` or `acks=1` did not wait for replication.", True)
 READ_UNCOMMITTED = Reason("read-uncommitted", "A pipeline at `read_uncommitted` processed an aborted record.", True)
 PRODUCER_EXPIRED = Reason(
-    "producer-expired", "A partition forgot a sequence or a verification after `producer.id.expiration.ms`.", True
+    "producer-expired",
+    "A partition forgot an epoch, a sequence or a verification after `producer.id.expiration.ms`.",
+    True,
 )
 OVERTAKEN_BATCH = Reason(
     "overtaken-batch", "A leader without state for a producer accepted a later batch first (KAFKA-14359)."

@@ -14,8 +14,8 @@ PRODUCER = {"producer_id": 7, "producer_epoch": 0}
 class ProducerHistory(PartitionHistory):
     """Broker 1 leads orders-0 and coordinates the id `app`, whose producer 7 is initialised."""
 
-    def __init__(self) -> None:
-        super().__init__(transactions=True, timing={"producer_id_expiration_us": EXPIRATION_US})
+    def __init__(self, **header: Any) -> None:
+        super().__init__(transactions=True, timing={"producer_id_expiration_us": EXPIRATION_US}, **header)
         self._offsets = {KEY: 0, HOME: 0}
         self.observe("txn-coordinator-loaded", 1, HOME, {}, coordinator_epoch=1)
         request = {"producer": "p", "timeout_us": TIMEOUT_US}
@@ -38,8 +38,8 @@ class ProducerHistory(PartitionHistory):
     def batch(self) -> None:
         self._append(KEY, producer=[7, 0, 0], transactional=True)
 
-    def marker(self) -> None:
-        self._append(KEY, producer=[7, 0, -1], marker=["ABORT", 1])
+    def marker(self, epoch: int = 0) -> None:
+        self._append(KEY, producer=[7, epoch, -1], marker=["ABORT", 1])
 
     def idle(self) -> None:
         """Let 20 ms pass under a fault."""

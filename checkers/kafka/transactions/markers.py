@@ -11,6 +11,7 @@ Examples of violations:
 - TxnAtomicity: the records of one transaction end with COMMIT, and its offsets with ABORT.
 
 *ProducerFencing.* A partition may forget a producer after `producer.id.expiration.ms`, and then accepts any epoch.
+That is an expected loss.
 """
 
 from typing import Any
@@ -21,7 +22,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
-from fencepost.checkers.policy.causes import DELETED_TOPIC, Cause
+from fencepost.checkers.policy.causes import DELETED_TOPIC, PRODUCER_EXPIRED, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import (
     COMMIT,
@@ -75,12 +76,8 @@ class Markers(TransactionChecker):
             f"At {seconds(new.event.time_us)} broker {new.event.node} appended {what} of producer "
             f"{new.producer_id} in epoch {new.producer_epoch} to {new.partition.key}"
         )
-        previous = new.previous
-        if previous is not None and (
-            previous.verdict is None
-            or (new.event.time_us - previous.event.time_us + self.state.faults.clock_error_us < self._expiration_us)
-        ):
-            self._check_epochs(new, previous, words)
+        if new.previous is not None:
+            self._check_epochs(new, new.previous, words)
         if new.verdict is not None:
             self._check_marker(new, words)
 
@@ -91,7 +88,7 @@ class Markers(TransactionChecker):
                 f"{words}, although offset {previous.entry.offset} has the newer epoch {previous.producer_epoch}",
                 new.event,
                 (previous.event.index,),
-                cause=self._cause(new),
+                cause=self._expiry_after(previous) or self._cause(new),
             )
         marker = previous if previous.verdict is not None else None
         if new.verdict is not None and marker is not None and new.coordinator_epoch < marker.coordinator_epoch:
@@ -101,8 +98,17 @@ class Markers(TransactionChecker):
                 f"marker at offset {marker.entry.offset} has epoch {marker.coordinator_epoch}",
                 new.event,
                 (marker.event.index,),
-                cause=self._cause(new),
+                cause=self._expiry_after(previous) or self._cause(new),
             )
+
+    def _expiry_after(self, last: Appended) -> Cause | None:
+        """Return the expiry that forgot the epochs of a producer's last marker. An open transaction never expires."""
+        due_us = last.event.time_us + self._expiration_us - self.state.faults.clock_error_us
+        for expiry in self.state.timeline.later(last.event.index, ev.ProducersExpired, key=last.partition.key):
+            if last.verdict is not None and last.producer_id in expiry.producer_ids and expiry.time_us >= due_us:
+                words = f"At {seconds(expiry.time_us)} broker {expiry.node} forgot the producer"
+                return Cause(PRODUCER_EXPIRED, words, (expiry.index,))
+        return None
 
     def _check_marker(self, marker: Appended, words: str) -> None:
         logs, key = self.state.transaction_logs, marker.partition.key

@@ -5,7 +5,8 @@ has added. Or it gives a fenced producer its successor's epoch. An id whose firs
 memory, without an epoch, and may expire from there.
 
 *TxnResponseIsTrue.* Example: the append of PrepareCommit fails, and the commit is acknowledged all the same. Or the
-retry of a commit gets PRODUCER_FENCED.
+retry of a commit gets PRODUCER_FENCED. Or a fenced producer keeps getting the retriable CONCURRENT_TRANSACTIONS, although
+no change is in progress.
 
 *TxnStateFollowsRequests*, *TxnResponseIsTrue.* This holds after a loss too, because only the records that the
 coordinator's log still has count. A failed append stays in the log but not in memory, so a coordinator may be in any
@@ -50,6 +51,8 @@ _VERDICTS = {"commit": COMMIT, "abort": ABORT}
 #: The reason for a state -> the requests that can be that reason.
 _CAUSED_BY = {"init": ("init",), "bump": ("init",), "fence": ("init",), "add": ("add",), "end": ("commit", "abort")}
 _FINAL_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE", "TRANSACTION_ABORTABLE")
+#: A change can be pending for one instant without a trace in the log, so only repeated responses count.
+_BUSY_INSTANTS = 3
 
 
 class TransactionRequests(ExchangeChecker):
@@ -71,6 +74,8 @@ class TransactionRequests(ExchangeChecker):
         self._seen_by: dict[int, list[State | None]] = {}
         #: (producer id, epoch, partition)
         self._added: set[tuple[int, int, str]] = set()
+        #: (broker, id, its settled state) -> the times at which it sent CONCURRENT_TRANSACTIONS all the same
+        self._busy_us: dict[tuple[int, str, State | None], set[int]] = {}
 
     def _possible(self, key: str, node: int, before: int = NOW, may_lag: bool = False) -> list[State | None]:
         """Return the states that the node can have in memory, the latest first. may_lag: the last may be pending."""
@@ -159,6 +164,8 @@ class TransactionRequests(ExchangeChecker):
             why = "no replicated state in its log says so. It had"
         elif response.error in _FINAL_ERRORS and all(self._entitles(one, request) for one in seen):
             did, why = f"sent {response.error} in response to", "it had"
+        elif response.error == "CONCURRENT_TRANSACTIONS" and self._is_busy_without_work(seen, response):
+            did, why = f"kept sending {response.error} in response to", "no change was in progress. It had"
         else:
             return
         last = max(filter(None, seen), key=lambda one: one.event.index, default=None)
@@ -167,6 +174,16 @@ class TransactionRequests(ExchangeChecker):
             f"but {why} {_state(last)}"
         )
         self.report(TRUE_RESPONSE, message, response, (request.index, *([last.event.index] if last else ())))
+
+    def _is_busy_without_work(self, seen: list[State | None], response: ev.TxnResponse) -> bool:
+        """Count a CONCURRENT_TRANSACTIONS. Return True once for each settled state in which it keeps being sent."""
+        state, *others = seen
+        if others or (state is not None and state.name in PREPARED):
+            return False
+        settled = response.node, response.key, state
+        times_us = self._busy_us.setdefault(settled, set())
+        times_us.add(response.time_us)
+        return len(times_us) >= _BUSY_INSTANTS and self.is_new(*settled)
 
     def _confirms(self, state: State, request: ev.TxnRequest, response: ev.TxnResponse) -> bool:
         if request.api == "init":

@@ -42,6 +42,8 @@ SPURIOUS = Rule(
 
 #: The time for messages and disks, beyond the interval of the check for timeouts.
 _MARGIN_US = 100_000
+#: The errors that say that the producer has lost its id. No deleted topic explains them.
+_ID_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_PRODUCER_ID_MAPPING")
 
 
 class TransactionTimeouts(AfterFaults):
@@ -104,7 +106,9 @@ class TransactionTimeouts(AfterFaults):
         granted = next((call for call in calls if call.producer == producer), None)
         if granted is None:
             self.skip(SPURIOUS, NOT_OBSERVED)
-        elif not has_lost_id(self.state, transaction, granted) and not self.lacks_topic(SPURIOUS, event):
+        elif has_lost_id(self.state, transaction, granted):
+            return
+        elif event.error in _ID_ERRORS or not self.lacks_topic(SPURIOUS, event):
             self._report_error(transaction, is_state_error)
 
     def _report_error(self, transaction: Transaction, is_state_error: bool) -> None:

@@ -5,6 +5,7 @@ from checked_history import broken_rules
 from partition_history import KEY, PartitionHistory
 from producer_history import EXPIRATION_US, ProducerHistory
 
+from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.requests import TransactionRequests
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
 
@@ -71,6 +72,25 @@ def test_a_timeout_explains_a_fencing_only_until_the_producer_commits_again(erro
     if has_committed:
         history.begin()
         history.add("ok", "txn", process=0, key="app", value={"producer": "p", "sends": [[KEY, "a", 0]]})
+    history.begin()
+    history.fails(error)
+    assert broken_rules(history.header, history.events, TransactionTimeouts) == rules
+
+
+@pytest.mark.parametrize(("steps", "is_violation"), [("idle forgets", False), ("idle", True), ("forgets idle", True)])
+def test_an_old_epoch_may_be_accepted_only_after_the_producer_has_expired(steps, is_violation):
+    history = ProducerHistory()
+    history.marker(epoch=1)
+    for step in steps.split():
+        getattr(history, step)()
+    history.batch()
+    assert ("ProducerFencing" in broken_rules(history.header, history.events, Markers)) == is_violation
+
+
+@pytest.mark.parametrize(("error", "rules"), [("OUT_OF_ORDER_SEQUENCE_NUMBER", []), ("PRODUCER_FENCED", SPURIOUS)])
+def test_a_deleted_topic_explains_no_fencing(error, rules):
+    history = ProducerHistory()
+    history.add("invoke", "delete-topic", process=9, key="orders", value={})
     history.begin()
     history.fails(error)
     assert broken_rules(history.header, history.events, TransactionTimeouts) == rules

@@ -2,12 +2,14 @@
 
 import pytest
 from checked_history import broken_rules, with_change
+from producer_history import HOME, ProducerHistory
 from transactional_run import transactional_run
 
 from fencepost.checkers.kafka.offsets.commit_requests import CommitRequests
 from fencepost.checkers.kafka.transactions.requests import TransactionRequests
 
 FOLLOWS, TRUE = "TxnStateFollowsRequests", "TxnResponseIsTrue"
+BUSY = "CONCURRENT_TRANSACTIONS"
 
 
 def broken(events) -> set[str]:
@@ -39,3 +41,23 @@ def test_a_correct_run_is_checked_and_valid():
 )
 def test_a_difference_breaks_a_rule(f, having, change, rule):
     assert rule in broken(with_change(transactional_run().events, f, having, change))
+
+
+@pytest.mark.parametrize(
+    ("state", "is_settled", "responses", "is_false"),
+    [
+        ("Ongoing", True, 3, True),
+        ("Ongoing", True, 2, False),
+        ("Ongoing", False, 3, False),
+        ("PrepareAbort", True, 3, False),
+    ],
+)
+def test_a_coordinator_is_busy_only_while_a_change_is_in_progress(state, is_settled, responses, is_false):
+    history = ProducerHistory(properties={"offsets.topic.num.partitions": "1"}, observations=["txn-request"])
+    history.writes_state(state, "add")
+    if is_settled:
+        history.observe("txn-coordinator-loaded", 1, HOME, {}, coordinator_epoch=2)
+    for number in range(responses):
+        history.observe("txn-request", 1, "app", {"api": "commit", "producer": [6, 0], "request": number})
+        history.add("observe", "txn-response", node=1, key="app", value={"request": number}, error=BUSY)
+    assert (TRUE in broken_rules(history.header, history.events, TransactionRequests)) == is_false
