@@ -5,8 +5,8 @@ has added. Or it gives a fenced producer its successor's epoch. An id whose firs
 memory, without an epoch, and may expire from there.
 
 *TxnResponseIsTrue.* Example: the append of PrepareCommit fails, and the commit is acknowledged all the same. Or the
-retry of a commit gets PRODUCER_FENCED. Or a fenced producer keeps getting the retriable CONCURRENT_TRANSACTIONS, although
-no change is in progress.
+retry of a commit gets PRODUCER_FENCED. Or a fenced producer keeps getting the retriable CONCURRENT_TRANSACTIONS,
+although no change is in progress.
 
 *TxnStateFollowsRequests*, *TxnResponseIsTrue.* This holds after a loss too, because only the records that the
 coordinator's log still has count. A failed append stays in the log but not in memory, so a coordinator may be in any
