@@ -22,6 +22,7 @@ from fencepost.harness.cli.commands.real import real
 from fencepost.harness.cli.commands.real_kafka import kafka
 from fencepost.harness.cli.commands.runs import debug, replay, report, run, serve, shrink
 from fencepost.harness.cli.values import example_for
+from fencepost.harness.runtime.gc_tuning import gc_for_a_command
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.program import runnable
 from fencepost.histories.errors import (
@@ -121,7 +122,8 @@ def main() -> NoReturn:
         cli.main(prog_name="fencepost")  # click prints the completions and exits
     _show_whatever_the_encoding()
     try:
-        code = _exit_code()
+        with gc_for_a_command():
+            code = _exit_code()
         sys.stdout.flush()
     except (BrokenPipeError, SystemExit):
         # The reader closed the pipe. click and rich turn that into exit code 1, which would mean `invalid` here.

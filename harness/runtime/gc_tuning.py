@@ -1,4 +1,4 @@
-"""Run Python's cycle collector less often during a simulation.
+"""Run Python's cycle collector less often: during a simulation, and while modules are imported.
 
 A run allocates fast and keeps nearly everything in its history. By default the collector runs after every 700 new
 objects, finds nothing, and takes a seventh of the run's time.
@@ -10,6 +10,8 @@ from contextlib import AbstractContextManager
 #: New objects between two collections. An ordinary run allocates fewer, so one collection after it is enough. In longer
 #: runs, at most a few hundred megabytes of garbage wait for the next collection.
 _THRESHOLD_OBJECTS = 1_000_000
+#: The same for a whole process, which may run for days. With the default, a quarter of its start goes into collections.
+_PROCESS_THRESHOLD_OBJECTS = 50_000
 
 
 class _InfrequentGc:
@@ -18,9 +20,12 @@ class _InfrequentGc:
     A caller that drops the run's history first spares the collector half of its work.
     """
 
+    def __init__(self, objects: int) -> None:
+        self._objects = objects
+
     def __enter__(self) -> None:
         self._before = gc.get_threshold()
-        gc.set_threshold(max(self._before[0], _THRESHOLD_OBJECTS), *self._before[1:])
+        gc.set_threshold(max(self._before[0], self._objects), *self._before[1:])
 
     def __exit__(self, *_: object) -> None:
         gc.set_threshold(*self._before)
@@ -28,4 +33,9 @@ class _InfrequentGc:
 
 def infrequent_gc() -> AbstractContextManager[None]:
     """Raise the collector's threshold inside the block."""
-    return _InfrequentGc()
+    return _InfrequentGc(_THRESHOLD_OBJECTS)
+
+
+def gc_for_a_command() -> AbstractContextManager[None]:
+    """Raise it less far, for a block that imports most of Fencepost and may be long."""
+    return _InfrequentGc(_PROCESS_THRESHOLD_OBJECTS)

@@ -8,6 +8,7 @@ when to stop.
 import contextlib
 import multiprocessing
 import os
+import pickle
 import signal
 import threading
 import time
@@ -157,7 +158,7 @@ class Pool:
 
     def _start_worker(self) -> _Worker:
         ours, theirs = self._context.Pipe()
-        process = self._context.Process(target=_work, args=(theirs, self._task), daemon=True)
+        process = self._context.Process(target=_work, args=(theirs, pickle.dumps(self._task)), daemon=True)
         with interrupts_ignored():
             process.start()
         theirs.close()
@@ -180,12 +181,13 @@ class Pool:
         self._workers.clear()
 
 
-def _work(connection: Connection, task: Callable[[Any], Any]) -> None:
+def _work(connection: Connection, pickled_task: bytes) -> None:
     """A worker's main loop: receive items and send results until the parent closes the connection."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     _parent_connections.append(connection)
     threading.Thread(target=_end_with_parent, name="parent watch", daemon=True).start()
     with infrequent_gc(), contextlib.suppress(EOFError, OSError):
+        task = pickle.loads(pickled_task)  # its modules are imported faster here, with few collections
         while True:
             item = connection.recv()
             try:

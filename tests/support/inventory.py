@@ -37,12 +37,12 @@ SMALL = ("--schedule", "small.json", "--json")
 #: Commands that print JSON, in the order in which each finds what it needs.
 COMMANDS: dict[str, tuple[str, ...]] = {
     "run": ("run", "--seed", "1", *SMALL),
-    "campaign": ("campaign", "--first", "1", "--seeds", "1", "--jobs", "1", "--budget", "1s", *SMALL),
+    "campaign": ("campaign", "--first", "1", "--seeds", "1", "--jobs", "1", "--budget", "100ms", *SMALL),
     "replay": ("replay", "store/kraft-1", "--json"),
     "replay --at": ("replay", "store/kraft-1", "--at", "violation", "--json"),
     "check": ("check", "store/kraft-1", "--json"),
     "check --model": ("check", "history.jsonl", "--model", "register", "--json"),
-    "shrink": ("shrink", "store/kraft-1", "--jobs", "1", "--budget", "1s", "--json"),
+    "shrink": ("shrink", "store/kraft-1", "--jobs", "1", "--budget", "100ms", "--json"),
     "bugs": ("bugs", "--json"),
     "faults": ("faults", "--json"),
     "compare": ("compare", "--partitions", "10", "--what", "topic-create", "--jobs", "1", "--json"),

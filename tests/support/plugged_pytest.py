@@ -8,6 +8,9 @@ from pathlib import Path
 
 from locations import ROOT
 
+#: `python -m pytest`, with as few collections as in `conftest.py`.
+_PYTEST = "import gc; gc.set_threshold(50_000, 20, 200); import pytest; raise SystemExit(pytest.main())"
+
 
 def run_pytest(folder: Path, source: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     """Write the source as a test module into the folder and run pytest there; warnings are errors.
@@ -23,7 +26,7 @@ def run_pytest(folder: Path, source: str, *arguments: str) -> subprocess.Complet
     environment["HYPOTHESIS_STORAGE_DIRECTORY"] = str(ROOT / ".hypothesis")
     environment.pop("PYTEST_ADDOPTS", None)
     return subprocess.run(
-        [sys.executable, "-m", "pytest", "--strict-markers", "-W", "error", "-W", "default:no two calls", *arguments],
+        [sys.executable, "-c", _PYTEST, "--strict-markers", "-W", "error", "-W", "default:no two calls", *arguments],
         cwd=folder,
         env=environment,
         capture_output=True,

@@ -8,28 +8,8 @@ from dataclasses import replace
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.measurement import Outage
 from fencepost.harness.analysis.outages.totals import OutageStats
-from fencepost.harness.runtime.pool import report
 from fencepost.harness.search.campaign import Item
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.histories.errors import InputError
-
-
-def square(number: int) -> int:
-    """The item, squared; some items go wrong in their own way."""
-    if number == 13:
-        os.kill(os.getpid(), signal.SIGKILL)
-    if number == 17:
-        os._exit(3)
-    if number == 19:
-        raise InputError("19 is refused")
-    return number * number
-
-
-def count_up(number: int) -> str:
-    """Report every number below the item as an intermediate result."""
-    for each in range(number):
-        report(each)
-    return f"counted to {number}"
 
 
 def _press_ctrl_c() -> None:
@@ -37,13 +17,6 @@ def _press_ctrl_c() -> None:
     assert parent is not None
     assert parent.pid is not None
     os.kill(parent.pid, signal.SIGINT)
-
-
-def interrupt_parent(number: int) -> int:
-    """As `square`, but with item 3 the user presses Ctrl-C."""
-    if number == 3:
-        _press_ctrl_c()
-    return number * number
 
 
 def fake_seed(item: Item) -> SeedOutcome:

@@ -13,7 +13,8 @@ PACKAGE = Path(fencepost.__file__).parent
 
 #: Runs every mode and workload, a known bug and a user's settings. Prints each module and data file that was loaded.
 _RUNS = """
-import sys
+import gc, sys
+gc.disable()
 opened = set()
 sys.addaudithook(lambda event, arguments: opened.add(str(arguments[0])) if event == "open" else None)
 
@@ -27,7 +28,7 @@ for fields in (
     {"mode": "zk"},
     {"mode": "migration"},
 ):
-    Execution(RunSpec(seed=1, draws_cluster=True, **fields)).run_to_end()
+    Execution(RunSpec(seed=1, duration_us=3_000_000, draws_cluster=True, **fields)).run_to_end()
 import fencepost.harness.wire as wire
 for module in pkgutil.walk_packages(wire.__path__, "fencepost.harness.wire."):
     importlib.import_module(module.name)

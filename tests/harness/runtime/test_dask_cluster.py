@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from unittest.mock import ANY
 
+import number_tasks
 import pool_tasks
 import pytest
 from command_line import in_process
@@ -80,7 +81,7 @@ def test_a_failure_is_stored_where_the_command_runs(shared, tmp_path, monkeypatc
 
 def test_an_error_of_a_task_arrives_as_locally(shared):
     with connect(shared) as cluster:
-        results = {result.item: result for result in cluster.pool(1, pool_tasks.square).run(iter([19, 2]))}
+        results = {result.item: result for result in cluster.pool(1, number_tasks.square).run(iter([19, 2]))}
     assert (results[2].value, str(results[19].error)) == (4, "19 is refused")
 
 
@@ -98,9 +99,9 @@ def test_a_large_cluster_gets_several_items_in_a_task_unless_they_are_slow(share
             (60, range(16, 25), [8, 1]),
             (0.7, range(18, 21), [3]),
         ):
-            cluster.item_s[pool_tasks.square], tasks[:] = item_s, []
+            cluster.item_s[number_tasks.square], tasks[:] = item_s, []
             items = [item if item == 19 else 2 for item in items]
-            results = list(cluster.pool(1, pool_tasks.square).run(iter(items)))
+            results = list(cluster.pool(1, number_tasks.square).run(iter(items)))
             assert sorted((result.item, result.value) for result in results) == [(2, 4)] * (len(items) - 1) + [
                 (19, None)
             ]
@@ -111,7 +112,7 @@ def test_a_worker_with_another_version_is_refused(shared, monkeypatch):
     with connect(shared) as cluster:
         monkeypatch.setenv("PRETENDED_VERSION", "version 2")
         with pytest.raises(InputError, match="a worker that has joined has version 1, but this command has version 2"):
-            list(cluster.pool(1, pool_tasks.square).run(iter([2])))
+            list(cluster.pool(1, number_tasks.square).run(iter([2])))
     with pytest.raises(InputError, match=r"the worker tcp://127\.0\.0\.1:\d+ has version 1"), connect(shared):
         pass
 

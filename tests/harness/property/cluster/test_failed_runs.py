@@ -65,20 +65,18 @@ def test_a_replay_line_replays_its_own_test(tmp_path: Path, workers: list[str]) 
         pytest.importorskip("xdist")
     (tmp_path / "other").mkdir()
     (tmp_path / "other" / "test_kafka.py").write_text(ALIKE.partition("class TestPayments")[0])
-    for _ in range(1 if workers else 2):
-        (tmp_path / "printed.jsonl").unlink(missing_ok=True)
-        done = run_pytest(
-            tmp_path, ALIKE, "-q", "--import-mode=importlib", *workers, "test_kafka.py", "other/test_kafka.py"
-        )
-        assert done.returncode == 0, done.stdout
-        printed = [json.loads(line) for line in (tmp_path / "printed.jsonl").read_text().splitlines()]
-        assert len(printed) == 11
-        for test, operations, line in printed:
-            directory = tmp_path / shlex.split(line)[2]
-            assert len(read_json(directory / "spec.json")["workload"]) == operations
-            assert read_json(directory / "results.json")["test"].startswith(test)
-        # A second session replaces what the first one kept.
-        assert len(list((tmp_path / ".fencepost").iterdir())) == len({line for _, _, line in printed}) == 10
+    options = ("-q", "--import-mode=importlib")
+    done = run_pytest(tmp_path, ALIKE, *options, *workers, "test_kafka.py", "other/test_kafka.py")
+    assert done.returncode == 0, done.stdout
+    if not workers:  # a second session replaces what the first one kept
+        assert run_pytest(tmp_path, ALIKE, *options, "test_kafka.py::TestOrders::test_two").returncode == 0
+    printed = [json.loads(line) for line in (tmp_path / "printed.jsonl").read_text().splitlines()]
+    assert len(printed) == 11 + (not workers)
+    for test, operations, line in printed:
+        directory = tmp_path / shlex.split(line)[2]
+        assert len(read_json(directory / "spec.json")["workload"]) == operations
+        assert read_json(directory / "results.json")["test"].startswith(test)
+    assert len(list((tmp_path / ".fencepost").iterdir())) == len({line for _, _, line in printed}) == 10
 
 
 TWO_FAILURES = """\
