@@ -9,11 +9,15 @@ one of ZooKeeper, have no marker.
 """
 
 import gc
+import multiprocessing
 import os
 import signal
+from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
+
+from fencepost.harness.runtime.pool import Pool
 
 settings.register_profile(
     "repeatable", derandomize=True, database=None, deadline=None, suppress_health_check=[HealthCheck.too_slow]
@@ -29,6 +33,8 @@ _LEFT_OUT = {
     "exhaustive": "is left out of `make conformance`; `make conformance-all` runs it",
     "soak": "takes several seconds; `make soak` runs it",
 }
+#: The tests of these folders spawn their workers, as the commands do. Most need the test's own environment.
+_SPAWNING = ("application", "cli", "client", "project", "runtime", "virtual")
 
 
 @pytest.fixture(autouse=True)
@@ -36,6 +42,21 @@ def _explain_on_request(request: pytest.FixtureRequest, monkeypatch: pytest.Monk
     """A failing run is replayed and varied only in the tests that look at that: those with the marker `explains`."""
     if request.node.get_closest_marker("explains") is None:
         monkeypatch.setattr("fencepost.harness.runs.explanation.WORK", 0)
+
+
+@pytest.fixture(autouse=True)
+def _preloaded_workers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A spawned worker spends most of a second on its imports, so fork it from a server that has done them."""
+    if request.path.parent.name in _SPAWNING or "forkserver" not in multiprocessing.get_all_start_methods():
+        return
+    initialise = Pool.__init__
+
+    def with_server(pool: Pool, *arguments: Any) -> None:
+        initialise(pool, *arguments)
+        pool._context = multiprocessing.get_context("forkserver")
+        pool._context.set_forkserver_preload(["fencepost.harness.search.soak", "fencepost.harness.search.hunt"])
+
+    monkeypatch.setattr(Pool, "__init__", with_server)
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -138,6 +138,7 @@ def looks(kind: Callable[[Part], Search], operations: list[Operation], limit: in
     return progress, search.explored
 
 
+@pytest.mark.soak
 def test_lookahead_accepts_where_plain_depth_first_gets_stuck() -> None:
     plain = foreseeing = accepted = 0
     for operations in concurrent_histories():

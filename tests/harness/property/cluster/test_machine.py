@@ -176,6 +176,7 @@ def test_an_invalid_step_gives_a_one_line_error() -> None:
         machine.inject(Fault("explode", 1, at_us=0))
 
 
+@pytest.mark.soak
 def test_the_command_line_chooses_seed_and_store(tmp_path: Path) -> None:
     source = (
         "from fencepost.strategies import Fault\nfrom fencepost.testing import ClusterMachine\n\n\n"

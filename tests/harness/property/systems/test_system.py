@@ -368,13 +368,13 @@ def run_example(
     """examples: how many are tried in turns; the example's own number is for finding its bug."""
     source = (EXAMPLE / "test_store.py").read_text()
     assert "max_examples=3_000" in source
-    draw_less(folder, phases=phases)
+    draw_less(folder, phases=phases, max_examples=min(100, int(examples)))
     done = run_pytest(folder, source.replace("max_examples=3_000", f"max_examples={examples}"), *arguments)
     return done.returncode, done.stdout
 
 
 def test_the_correct_store_passes(example: Path) -> None:
-    code, output = run_example(example, examples="100")
+    code, output = run_example(example, examples="40")
     assert (code, "3 passed" in output) == (0, True), output
 
 

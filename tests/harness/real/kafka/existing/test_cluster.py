@@ -204,7 +204,7 @@ main()
 """
 
 
-@pytest.mark.parametrize("how", soak_after(2, [signal.SIGINT, signal.SIGTERM, signal.SIGHUP]))
+@pytest.mark.parametrize("how", soak_after(1, [signal.SIGTERM, signal.SIGINT, signal.SIGHUP]))
 def test_a_signal_resumes_brokers_and_removes_topics_and_a_second_one_does_not_prevent_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, how: signal.Signals
 ) -> None:
