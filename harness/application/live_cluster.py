@@ -434,7 +434,7 @@ class LiveCluster:
     def _wire_gaps(self, course: Course) -> list[Gap]:
         execution = self.server.execution
         gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
-        course.not_connected = why_not_connected(execution, course)
+        course.not_connected = why_not_connected(execution, course, self.has_processes)
         if course.not_connected is not None:
             gaps.append(Gap(GapKind.NOT_CHECKED, course.not_connected))
         if self.refusal is not None:

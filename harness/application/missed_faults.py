@@ -39,7 +39,7 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     reasons += [f"fault {index} never reached its until" for index in sorted(others) if "draws" not in faults[index]]
     reasons += [
         f"fault {index}, {faults[index]['kind']}, was not injected: {why}"
-        for index in sorted(unmet - injected - course.refused)
+        for index in sorted(unmet.difference(injected, course.refused, *(indexes for _, indexes in course.scenarios)))
         if "draws" not in faults[index] and (why := unknown_partition(execution, faults[index]))
     ]
     if _has_missed_all_faults(execution, course.first_event):
@@ -61,16 +61,16 @@ def unknown_partition(execution: WireExecution, fault: Mapping[str, Any]) -> str
     return f"there is no partition {name}; " + (f"did you mean {near[0]}?" if near else "create its topic first")
 
 
-def why_not_connected(execution: WireExecution, course: Course) -> str | None:
-    """Return a sentence if the application could not connect, or never did."""
+def why_not_connected(execution: WireExecution, course: Course, was_started: bool) -> str | None:
+    """Return a sentence if the application could not connect, or never did. was_started: by Fencepost."""
     if (why := why_shut_out(execution, course.used_apis)) is not None:
         return f"the application could not connect: {why}"
     if course.used_apis:
         return None
     refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
-    if course.ended_us is None and course.failures:
+    if not was_started and course.failures:
         return "the application never connected, because it was not started"
-    if course.ended_us is None:
+    if not was_started:
         return f"the application never connected{refused}; it must use the cluster's bootstrap servers"
     if course.failures and not course.was_stopped:
         return f"the application had never connected by then{refused}"

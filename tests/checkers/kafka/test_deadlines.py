@@ -53,7 +53,8 @@ def test_a_missed_deadline_is_reported_once():
     history.observe("coordinator-loaded", 12, key="g-0", at_us=7 * SECOND)
     (violation,) = missed(history, 20)
     assert (violation.rule, violation.node, violation.key, violation.events) == ("GroupsLoadInTime", 11, "g-0", (0, 1))
-    assert "should have loaded the groups of g-0 by 6.000 s. It has been due since 1.000 s" in violation.message
+    (shown,) = re.findall(r"^```text\n(Broker .*) \.\.\.$", PAGE, re.M)
+    assert violation.message.startswith(shown)
 
 
 @pytest.mark.parametrize("end", ["coordinator-loaded", "node-stopped"])

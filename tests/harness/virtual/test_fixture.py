@@ -15,6 +15,7 @@ from locations import ROOT
 from plugged_pytest import draw_less, run_pytest
 
 from fencepost.harness.application.python_terms import in_python_terms
+from fencepost.harness.application.summary import totals_words
 from fencepost.harness.property.context import FencepostWarning, context
 from fencepost.histories.errors import InputError
 from fencepost.strategies import application_faults
@@ -210,7 +211,10 @@ def test_a_consumer_that_gets_no_record_fails_the_test(virtual_cluster, applicat
 @pytest.mark.soak
 def test_a_further_topic_that_stays_empty_is_a_warning(virtual_cluster) -> None:
     with pytest.warns(FencepostWarning, match="subscribed to refunds but received nothing"):
-        virtual_cluster.run(consuming("orders", "refunds"))
+        run = virtual_cluster.run(consuming("orders", "refunds"))
+    about = run.result.data["application"]
+    assert totals_words([about]).startswith("1 record, ")
+    assert totals_words([{**about, "acknowledged": 0}]).startswith("1 fetched record, ")
 
 
 @pytest.mark.soak
