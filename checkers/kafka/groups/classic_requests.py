@@ -6,6 +6,9 @@ the stored assignment is not the one that the group's leader has sent.
 *GroupResponseIsTrue.* Example: a heartbeat of generation 3 succeeds in generation 4. Or a member changes its
 subscription, and gets the current generation without a rebalance.
 
+*OffsetInUseNeverExpires.* In a classic group that has members, an offset expires only while the group is stable and no
+member subscribes to its topic (KIP-496).
+
 *GroupFollowsRequests*, *GroupResponseIsTrue.* This holds after a loss too, because each coordinator is followed from
 what it has loaded.
 """
@@ -18,9 +21,10 @@ from urllib.parse import unquote
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
-from fencepost.checkers.kafka.offsets.generations import STALE
+from fencepost.checkers.kafka.offsets.generations import IN_USE, STALE
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.kafka.promises.decisions import DECIDED
+from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -57,15 +61,19 @@ class _Group:
     @property
     def is_rebalancing(self) -> bool:
         """Whether a rebalance must have begun. The replacement of a static member needs none."""
-        has_join = any(request.member or request.instance is None for request in self.waiting.values())
-        return has_join or any(removal.why != "replaced" for removal in self.removed.values())
+        return self.has_join or any(removal.why != "replaced" for removal in self.removed.values())
+
+    @property
+    def has_join(self) -> bool:
+        """Whether a member waits for the next generation."""
+        return any(request.member or request.instance is None for request in self.waiting.values())
 
 
 class ClassicRequests(ExchangeChecker):
     """Takes constant time for each heartbeat, and one pass over the members for each generation."""
 
     name = "classic-requests"
-    rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE, DECIDED)
+    rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE, DECIDED, IN_USE)
     needs = frozenset({ev.GroupRequest.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -181,6 +189,27 @@ class ClassicRequests(ExchangeChecker):
             did = f"accepted a commit of {event.member or 'no member'} in generation {event.generation}"
             why = f"although generation {group.generation} has the members {sorted(group.members)}"
             self.report_coordinator(STALE, f"{did}, {why}", event, group.began)
+
+    @handles()
+    def _check_unused(self, event: ev.Tombstone) -> None:
+        group, is_expiry = self._groups.get((event.node, event.key)), isinstance(event, ev.OffsetExpired)
+        if group is None or event.of is None or event.error is not None or not (group.members or group.has_join):
+            return
+        did = f"{'expired' if is_expiry else 'deleted'} the offset of {event.of}"
+        if group.assignment is None or group.is_rebalancing:
+            if is_expiry:
+                self.report_coordinator(IN_USE, f"{did} during a rebalance", event, group.began)
+        elif not (isinstance(event, ev.OffsetDeleted) and event.why == "topic"):
+            users = sorted(one for one in group.members if topic_of(event.of) in self._topics_of(group, one))
+            if users:
+                why = f"although member {users[0]} subscribes to that topic"
+                self.report_coordinator(IN_USE, f"{did}, {why}", event, group.began)
+
+    def _topics_of(self, group: _Group, member: str) -> Sequence[str]:
+        """A loaded member subscribes to what it was assigned, unless a static one has inherited that."""
+        if member in group.sent or self._instances.get(member, "") is not None:
+            return group.sent.get(member, ())
+        return [topic_of(partition) for partition in (group.assignment or {}).get(member, ())]
 
 
 def _generation_problem(before: _Group, event: ev.GroupGeneration) -> str | None:

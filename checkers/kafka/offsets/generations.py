@@ -37,7 +37,7 @@ OWNER = Rule(
 )
 IN_USE = Rule(
     "OffsetInUseNeverExpires",
-    "No offset expires or is deleted while its partition is assigned to a member.",
+    "No offset expires or is deleted while a member of its group uses it.",
     "KIP-211",
     assumes=INTACT_RECORDS,
 )

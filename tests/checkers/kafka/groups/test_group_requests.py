@@ -117,3 +117,18 @@ def test_an_offset_expires_only_after_its_retention(early_us, rules):
     at_us = commit.time_us + header["timing"]["offsets_retention_us"] - early_us
     expiry = commit._replace(f="offset-expired", value=value, time_us=at_us)
     assert {*broken_rules(header, [*events[: commit.index + 1], expiry], CommitRequests)} == rules
+
+
+@pytest.mark.parametrize(
+    ("after", "partition", "rules"),
+    [
+        ("group-generation", "other-0", {"OffsetInUseNeverExpires"}),
+        ("group-assignment", "orders-9", {"OffsetInUseNeverExpires"}),
+        ("group-assignment", "other-0", set()),
+    ],
+)
+def test_an_offset_expires_only_in_a_stable_group_that_does_not_read_its_topic(after, partition, rules):
+    events, header = run("classic").recorder.events, run("classic").header
+    last = next(one for one in events if one.f == after)
+    expiry = last._replace(f="offset-expired", value={"of": partition, "partition": "", "record_offset": 99})
+    assert {*broken_rules(header, [*events[: last.index + 1], expiry], ClassicRequests)} == rules
