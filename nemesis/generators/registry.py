@@ -165,19 +165,19 @@ _NO = -1
 SEQUENCES = _sequences(
     # KIP-903, KAFKA-13091, KAFKA-15021, KAFKA-15221, LATE-ALTER-PARTITION
     (kraft.request_under_way, 2, 0, 2, 0),
-    (kraft.returning_follower, 2, 0, 2, 0),
+    (kraft.returning_follower, 2, 3, 2, 0),
     (kraft.slow_reboot, 2, 0, 2, 0),
     (kraft.lagging_metadata, 2, 0, _NO, 0),
     (stale_senders.dead_follower, 1, 0, 1, 0),
     (stale_senders.overtaken_proposal, 1, 1, _NO, 0),
-    (stale_state.emptied_follower, 2, 3, _NO, 0),
-    (stale_state.long_absence, 1, 2, _NO, 0),
+    (stale_state.emptied_follower, 2, 2, _NO, 0),
+    (stale_state.long_absence, 1, 5, _NO, 0),
     # KAFKA-6361, KAFKA-7164, KAFKA-7395, KAFKA-13141
     (kraft.stale_follower, 2, 0, 2, 0),
     (handovers.alternating_leaders, 1, 2, 1, 1),
-    (handovers.brief_leadership, 1, 3, _NO, 0),
+    (handovers.brief_leadership, 1, 0, _NO, 0),
     (handovers.deposed_by_election, 1, 1, 1, 1),
-    (interrupted_changes.deaf_follower, 1, 0, 1, 0),
+    (interrupted_changes.deaf_follower, 1, 2, 1, 0),
     # KAFKA-10661, VOTE-NOT-FSYNCED
     (kraft.contested_elections, 1, 0, _NO, 0),
     (kraft.split_vote, 2, 1, _NO, 0),
@@ -198,7 +198,7 @@ SEQUENCES = _sequences(
     (stale_senders.dead_broker, 1, 0, 1, 0),
     (stale_senders.replaced_process, 1, 1, 1, 0),
     (handovers.isolated_commit, 1, 3, _NO, 0),  # KAFKA-20634
-    (interrupted_changes.paused_controller, 2, 3, 1, 0),  # KAFKA-14154
+    (interrupted_changes.paused_controller, 2, 1, 1, 0),  # KAFKA-14154
     (interrupted_changes.change_while_leaderless, 1, 1, _NO, 0),  # ELR-CLEARED
     (stale_state.missed_change, 1, 1, _NO, 0),  # KAFKA-14616
     (zookeeper.half_synchronised, _NO, 0, 2, 1),  # ZOOKEEPER-3911
@@ -220,7 +220,7 @@ MIGRATION_SEQUENCES = tuple(
 
 #: What consecutive seeds of the default campaign use: general episodes, several sequences, or one sequence repeatedly.
 GENERAL_SEED, SEQUENCES_SEED, SINGLE_SEED = "general", "sequences", "single"
-#: Some general and single seeds become this if the workload adds groups of coordinators.
+#: Some general seeds become this if the workload adds groups of coordinators. So do single ones, if it was asked for.
 COORDINATORS_SEED = "coordinators"
 ROUND = (GENERAL_SEED, SEQUENCES_SEED, GENERAL_SEED, SINGLE_SEED, GENERAL_SEED)
 

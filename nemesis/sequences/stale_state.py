@@ -52,7 +52,9 @@ def last_deletion(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
 
 
 def long_absence(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A broker is cut off from other brokers until the heal, so nothing that waits for it is saved by its return."""
+    """A broker is shut down, or cut off from other brokers, until the heal. Its return saves nothing that waits."""
+    if rng.chance(1, 2):
+        return [Fault("shutdown", timing.end_us, at_us, None, follower_of(partition))]
     return [Fault("cut-roles", timing.end_us, at_us, None, follower_of(partition), others="brokers")]
 
 
