@@ -156,8 +156,8 @@ class LateOperations(Consumer):
         self._written: dict[str, Event] = {}
         #: partition -> client -> the number of its successful polls that began after that write
         self._polled: dict[str, Counter[int]] = defaultdict(Counter)
-        #: partition -> the number of those polls that fetched it, if consumers report their partitions
-        self._read_by_owners: dict[str, int] = {}
+        #: partition -> consumer -> the number of those polls that fetched it, if consumers report their partitions
+        self._read_by_owners: dict[str, Counter[str | None]] = defaultdict(Counter)
         #: (client, partition) for which a poll was not counted, because it did not reach the leader
         self._unreached: set[tuple[int, str]] = set()
         #: The clients that poll late, and the partitions from which these polls returned records.
@@ -224,7 +224,7 @@ class LateOperations(Consumer):
             is_held_back = poll.isolation_level == READ_COMMITTED and logs.is_held_back(written, invocation)
             if poll.partitions is not None:
                 could_read = key in poll.partitions and not is_held_back
-                self._read_by_owners[key] = self._read_by_owners.get(key, 0) + could_read
+                self._read_by_owners[key][poll.consumer] += could_read
             if poll.partitions is not None or not is_held_back:
                 self._polled[key][client] += 1
 
@@ -239,7 +239,7 @@ class LateOperations(Consumer):
 
         The number is None if these polls prove nothing, or if a client may not read the topic.
         Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
-        too. So must its owner, if that is known; `GroupEventuallyConverges` checks that there is one. The first poll
+        too. So must one owner, if that is known; `GroupEventuallyConverges` checks that there is one. The first poll
         that meets a dead connection does not count.
         A `read_committed` poll cannot pass an open transaction; `NoHangingTransaction` checks that it ends.
         """
@@ -248,7 +248,8 @@ class LateOperations(Consumer):
             if topic not in self._subscribed or key in self._consumed:
                 continue
             polled = self._polled[key]
-            fewest = min([self._read_by_owners.get(key, 2), *(polled[client] for client in self._consumers)])
+            by_one_owner = max(self._read_by_owners[key].values(), default=2)
+            fewest = min([by_one_owner, *(polled[client] for client in self._consumers)])
             yield key, written, polled.total() if fewest >= 2 and topic not in self._denied else None
 
 

@@ -383,6 +383,18 @@ def test_a_consumer_may_meet_one_dead_connection(polls, expected):
     assert rules(history) == expected
 
 
+@pytest.mark.parametrize(("owners", "expected"), [("aa", ["EventuallyConsumed"]), ("ab", [])])
+def test_each_owner_of_a_partition_may_miss_its_leader_once(owners, expected):
+    history = healed()
+    history.client("invoke", "subscribe", "billing", {"topics": ["orders"]}, at_us=16 * SECOND)
+    history.client("ok", "subscribe", "billing", {"topics": ["orders"]})
+    produce(history, "ok", None, 17 * SECOND)
+    for owner in owners:
+        history.client("invoke", "poll", None, {})
+        history.client("ok", "poll", None, {"records": {}, "consumer": owner, "partitions": ["orders-0"]})
+    assert rules(history) == expected
+
+
 def test_a_client_may_learn_both():
     history = healed()
     for error in ("DISCONNECTED", "NOT_LEADER_OR_FOLLOWER"):
