@@ -45,6 +45,12 @@ def _has_several_controllers(subject: Subject) -> bool:
     return subject.spec.shape.controllers > 1
 
 
+def _has_long_combined_sessions(subject: Subject) -> bool:
+    kafka = config_of(subject.spec).kafka
+    is_long = 2 * kafka.broker_session_timeout_us > kafka.initial_broker_registration_timeout_us
+    return is_long and subject.spec.shape.combined and _has_several_controllers(subject)
+
+
 def _has_transactions(subject: Subject) -> bool:
     return bool(config_of(subject.spec).producer.transactional_id)
 
@@ -169,6 +175,14 @@ _FLAWS = (
         _has_dynamic_quorum,
         (3, 9),
         seen=((4, 0), (4, 1)),
+    ),
+    _Flaw(
+        "COMBINED-LOCKOUT",
+        "kraft",
+        "combined nodes that restart one after the other can keep each other out",
+        _has_long_combined_sessions,
+        (4, 0),
+        seen=(),
     ),
     _Flaw(
         "SLEPT-THROUGH-CREATION",

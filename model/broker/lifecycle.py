@@ -9,7 +9,7 @@
 A broker registers again if the metadata shows that a late registration of a dead incarnation has replaced its own.
 Kafka's broker does not (LATE-REGISTRATION). After any other STALE_BROKER_EPOCH only a restart helps, as in Kafka. If
 the first registration does not succeed within initial.broker.registration.timeout.ms, the broker exits and its
-supervisor restarts it.
+supervisor restarts it. A voter does not exit while it is refused as a duplicate; Kafka's does (COMBINED-LOCKOUT).
 """
 
 from collections.abc import Callable
@@ -70,6 +70,8 @@ class BrokerLifecycle:
         self._node = node
         self._config = config
         self._owner = owner
+        self._raft = raft
+        self._is_refused_as_duplicate = False
         self._metadata_offset = metadata_offset
         self._channel = ControllerChannel(node, config, raft, "heartbeat", config.broker_session_timeout_us // 2)
         self._failures = 0
@@ -96,8 +98,16 @@ class BrokerLifecycle:
         self._register()
 
     def _time_registration_out(self) -> None:
-        if self.broker_epoch < 0:
+        if self.broker_epoch >= 0:
+            return
+        if self.must_outwait_predecessor():
+            self._node.schedule(self._config.initial_broker_registration_timeout_us, self._time_registration_out)
+        else:
             self._owner.on_registration_timeout()
+
+    def must_outwait_predecessor(self) -> bool:
+        """Return whether a combined node keeps trying. Its exit could cause a failover, which renews all sessions."""
+        return self._is_refused_as_duplicate and self._raft.is_voter
 
     def begin_controlled_shutdown(self) -> None:
         """Ask the controller to move the leaderships away. Does nothing unless the state is RUNNING."""
@@ -135,6 +145,8 @@ class BrokerLifecycle:
         return BrokerRegistrationRequest(self._node.node_id, self.incarnation_id, self._previous_broker_epoch)
 
     def _on_registration(self, response: BrokerRegistrationResponse | None) -> None:
+        if response is not None:
+            self._is_refused_as_duplicate = response.error == errors.DUPLICATE_BROKER_REGISTRATION
         if response is None or response.error is not None:
             self._node.schedule(self._next_backoff_us(), self._register)
             return

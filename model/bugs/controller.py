@@ -98,6 +98,13 @@ class CountsHandledHeartbeatsOnly(ClusterControl):
         return False
 
 
+class KeepsEarlierRemovals(ReplicationControl):
+    """A reassignment that removes no replica keeps the removals of the one in progress."""
+
+    def must_replace_removals(self, leaving: tuple[int, ...]) -> bool:
+        return bool(leaving)
+
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "LATE-FORWARDED-REQUEST",
@@ -200,5 +207,14 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 9b3db6d50a9",
         ("NoSpuriousFencing",),
         (CountsHandledHeartbeatsOnly,),
+    ),
+    KnownBug(
+        "REASSIGNMENT-CHANGED",
+        "kraft",
+        "A changed reassignment removes a replica that it lists. If it removes none itself, the controller keeps the "
+        "removals of the reassignment in progress.",
+        "ReplicationControlManager.changePartitionReassignment of 4.4.0, and real brokers",
+        ("ReassignmentTakesEffect",),
+        (KeepsEarlierRemovals,),
     ),
 )

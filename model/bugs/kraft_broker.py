@@ -12,6 +12,13 @@ class NeverRegistersAgain(BrokerLifecycle):
         return False
 
 
+class ExitsWithItsController(BrokerLifecycle):
+    """A combined node exits when its registration times out, even if it only waits for an old session to end."""
+
+    def must_outwait_predecessor(self) -> bool:
+        return False
+
+
 class InvertsStrayCheck(ReplicaManager):
     """The test for stray logs is inverted: a starting broker deletes its own logs and keeps the others."""
 
@@ -61,5 +68,16 @@ BUGS: tuple[KnownBug, ...] = (
         "commit f7feb43af35",
         ("IsrEventuallyConverges",),
         (DeletesStraysByName,),
+    ),
+    KnownBug(
+        "COMBINED-LOCKOUT",
+        "kraft",
+        "Combined nodes never recover from restarting one after the other. Each new controller renews the old "
+        "sessions and refuses the new processes, which exit and so cause the next failover. Finding this needs "
+        "--combined.",
+        "ClusterControlManager.activate and BrokerLifecycleManager.RegistrationTimeoutEvent of 4.0; no JIRA found",
+        ("EventuallyUnfenced",),
+        (ExitsWithItsController,),
+        kafka_config=(("broker.session.timeout.ms", "4000"), ("initial.broker.registration.timeout.ms", "6000")),
     ),
 )

@@ -2,6 +2,7 @@
 
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.quorum_controller import QuorumController
+from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch
 from fencepost.model.raft.replica import RaftReplica
 
@@ -11,6 +12,13 @@ class CountsItselfAsObserver(RaftReplica):
 
     def counts_itself(self) -> bool:
         return True
+
+
+class RedirectsOnlyDescriptions(QuorumController):
+    """A former controller refuses a voter change with an error that does not make the broker look for the new one."""
+
+    def must_redirect(self, request: AdminRequest) -> bool:
+        return request.operation == "describe-quorum"
 
 
 class CountsItselfInCheckQuorum(RaftReplica):
@@ -181,5 +189,15 @@ BUGS: tuple[KnownBug, ...] = (
         ("MonotonicHighWatermark", "NoIllegalState"),
         kafka_config=_DYNAMIC,
         faults=_KINDS,
+    ),
+    KnownBug(
+        "VOTER-CHANGE-MISDIRECTED",
+        "kraft",
+        "After a failover, a broker keeps sending voter changes to the former controller. Finding this needs an "
+        'add-controller or remove-controller operation with "describe_first": false.',
+        "RequestChannel.Request.shouldReturnNotController in 4.1.0; no JIRA found",
+        ("NoFalseRefusal",),
+        (RedirectsOnlyDescriptions,),
+        kafka_config=_DYNAMIC,
     ),
 )

@@ -26,7 +26,7 @@ _REPEATABLE = ("alter-config", "alter-client", "delete-acl")
 #: The reads of a resource whose key is type:name -> what they ask for.
 _DESCRIBED = {"describe-acls": "acls", "describe-client": "config"}
 #: Fields of an operation that only the workload uses; they are not sent in the request.
-_NOT_ARGUMENTS = ("at_us", "client", "f", "key", "retry", "repeat_until_us")
+_NOT_ARGUMENTS = ("at_us", "client", "f", "key", "retry", "repeat_until_us", "describe_first")
 
 
 class Administrator:
@@ -75,7 +75,7 @@ class Administrator:
             return
         client = self._client
         broker = client.any_broker()
-        if operation.f in _VOTER_CHANGES:
+        if operation.f in _VOTER_CHANGES and operation.data.get("describe_first", True):
             request = AdminRequest("describe-quorum", {}, client.administrator)
             client.request(
                 broker, "admin", request, client.config.request_timeout_us, self._on_described, operation, broker

@@ -206,16 +206,22 @@ class QuorumController:
     def _handle_raft_request(self, request: AdminRequest, reply: Reply) -> None:
         """Pass a request to the Raft replica, bypassing the event queue (ControllerApis.handleRaftRequest).
 
-        NOT_CONTROLLER, the error of DescribeQuorum, makes a broker look for the current controller.
-        NOT_LEADER_OR_FOLLOWER, the error of a voter change, does not (RequestChannel.shouldReturnNotController).
+        NOT_CONTROLLER makes a broker look for the current controller. Raft's NOT_LEADER_OR_FOLLOWER does not.
         """
+        if not self._leads and self.must_redirect(request):
+            reply.send(AdminResponse(errors.NOT_CONTROLLER))
+            return
         if request.operation == "describe-quorum":
-            reply.send(self._describe_quorum() if self._leads else AdminResponse(errors.NOT_CONTROLLER))
+            reply.send(self._describe_quorum())
             return
         arguments = request.arguments
         voter = Voter(arguments["node_id"], arguments["directory_id"], arguments.get("address", ""))
         change = self._raft.add_voter if request.operation == "add-controller" else self._raft.remove_voter
         change(voter, _answer_change, reply)
+
+    def must_redirect(self, request: AdminRequest) -> bool:
+        """Return whether a follower answers NOT_CONTROLLER. Kafka's does so only for DescribeQuorum."""
+        return True
 
     def _describe_quorum(self) -> AdminResponse:
         raft = self._raft

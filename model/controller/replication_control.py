@@ -281,11 +281,27 @@ class ReplicationControl:
         else:
             error = self.assignment_error(tuple(replicas))
             builder.election = ONLINE
-            _retarget(builder, self._image.partitions[key], tuple(replicas))
+            self._retarget(builder, self._image.partitions[key], tuple(replicas))
         if error is not None:
             return refused(error)
         record = builder.build()
         return Result([] if record is None else [record], AdminResponse(None, {"topic_id": key[0]}))
+
+    def _retarget(self, builder: PartitionChangeBuilder, partition: PartitionRegistration, wanted: tuple[int, ...]) -> None:
+        """Set the targets of a reassignment (changePartitionReassignment, PartitionReassignmentReplicas).
+
+        As in Kafka, if the new reassignment adds no replica, the adding list of the one in progress is kept.
+        """
+        leaving = tuple(sorted(replica for replica in partition.replicas if replica not in wanted))
+        added = tuple(sorted(replica for replica in wanted if replica not in partition.replicas))
+        builder.target_replicas = wanted + leaving
+        builder.target_adding = added or builder.target_adding
+        if self.must_replace_removals(leaving):
+            builder.target_removing = leaving
+
+    def must_replace_removals(self, leaving: tuple[int, ...]) -> bool:
+        """Return whether these replicas replace those being removed. Kafka keeps the old ones if there are none."""
+        return True
 
     def assignment_error(self, replicas: tuple[int, ...]) -> str | None:
         """Return the error if these brokers cannot be the replicas of a partition, else None."""
@@ -356,19 +372,6 @@ class ReplicationControl:
     def _find(self, arguments: dict[str, Any]) -> PartitionKey | None:
         key = (self._image.topics.get(arguments["topic"], ""), arguments["partition"])
         return key if key in self._image.partitions else None
-
-
-def _retarget(builder: PartitionChangeBuilder, partition: PartitionRegistration, wanted: tuple[int, ...]) -> None:
-    """Set the targets of a reassignment (changePartitionReassignment, PartitionReassignmentReplicas).
-
-    As in Kafka, if the new reassignment adds no replica, the adding list of the one in progress is kept. The same holds
-    for the removing list.
-    """
-    leaving = tuple(sorted(replica for replica in partition.replicas if replica not in wanted))
-    added = tuple(sorted(replica for replica in wanted if replica not in partition.replicas))
-    builder.target_replicas = wanted + leaving
-    builder.target_removing = leaving or builder.target_removing
-    builder.target_adding = added or builder.target_adding
 
 
 def _current(partition: PartitionRegistration) -> AlterPartitionResponse:

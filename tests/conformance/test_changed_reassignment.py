@@ -1,4 +1,4 @@
-"""In KRaft mode, a changed reassignment removes a replica that it lists.
+"""REASSIGNMENT-CHANGED: in KRaft mode, a changed reassignment removes a replica that it lists.
 
 The controller keeps the removing replicas of the first reassignment if the second removes none. In the control, the
 first is cancelled before the second is sent.

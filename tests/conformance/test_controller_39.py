@@ -11,6 +11,7 @@ from comparisons.controller import PATIENT, difference
 from controller_node import ControllerWorld
 from model_side.controller import ModelController
 from model_side.release_39 import PATCHES, VERSION
+from fencepost.model.bugs.catalogue import all_bugs
 from real_side.controller import RealController, real_controller
 from sequences.controller import SEQUENCES
 from sequences.settings import few_or_all, jars_or_skip
@@ -32,7 +33,7 @@ def model(patches: tuple[type, ...]) -> ModelController:
 @few_or_all(15)
 @given(steps=SEQUENCES)
 def test_the_model_answers_as_kafka_does(real: RealController, steps: tuple[Step, ...]) -> None:
-    found = difference(real, model(PATCHES), steps)
+    found = difference(real, model((*PATCHES, *all_bugs()["REASSIGNMENT-CHANGED"].patches)), steps)
     assert found is None, found
 
 

@@ -15,6 +15,7 @@ continues.
 - An election or a reassignment finds its topic invalid or unknown, but the topic was created and never deleted. (A
   deposed controller may not know a topic, so an unknown one must have been created before any fault on a server.)
 - A reassignment is refused because none is in progress, but it does not ask to cancel one.
+- A voter change finds no leader, although all servers had recovered and no node has changed its role since.
 - A consumer's leave is malformed, although the same client was able to join.
 - A change is invalid, but it removes a setting, sets a quota or a user's credential to a whole number above 0, or adds
   an ACL for a named topic, group or transactional id.
@@ -97,6 +98,16 @@ class FalseRefusals(BaseChecker):
         if event.error in ("INVALID_REQUEST", "INVALID_CONFIG") and _is_surely_valid(event):
             message = f"A client's {event.f} {event.key} was refused with {event.error}, although it was valid"
             self.report(FALSE_REFUSAL, message, event)
+
+    @handles()
+    def _on_voter_change(self, event: ev.AddController | ev.RemoveController) -> None:
+        if event.error == "NOT_LEADER_OR_FOLLOWER":
+            recovered = self.state.timeline.last(event.index, ev.Recovered)
+            if recovered is not None and not any(self.state.timeline.later(recovered.index, ev.RaftState)):
+                why = "although all servers had recovered, and the quorum has kept its leader since"
+                self.report(
+                    FALSE_REFUSAL, f"A client's {event.f} {event.key} was refused with {event.error}, {why}", event
+                )
 
     @handles()
     def _on_move(self, event: ev.ElectLeader | ev.Reassign) -> None:

@@ -152,13 +152,5 @@ class UnfinishedWork(RecoveryChecker):
 
 
 def _targets(partitions: Iterable[tuple[str, PartitionMetadata]]) -> set[tuple[str, frozenset[int]]]:
-    """Return each partition with its replicas, both with and without those that are being removed.
-
-    If a request removes no replica, Kafka's controller commits its replicas but keeps the `removingReplicas` of the
-    reassignment in progress (changePartitionReassignment). The partition then ends with fewer replicas than requested.
-    """
-    return {
-        (name, frozenset(state.replicas).difference(removing))
-        for name, state in partitions
-        for removing in (state.removing, ())
-    }
+    """Return each partition with the replicas that it has when its reassignment is complete."""
+    return {(name, frozenset(state.replicas).difference(state.removing)) for name, state in partitions}

@@ -138,6 +138,7 @@ _ACL = (
     Field("permission", one_of("ALLOW", "DENY"), "Its effect."),
 )
 _VOTER = (_NODE_KEY, Field("directory", text("the id of a log directory"), "The voter's directory id."))
+_VOTER_OPTIONS = (*_RETRY, Field("describe_first", FLAG, "Ask the same broker for the quorum first; true by default."))
 
 
 def _produce_conflict(operation: Mapping[str, Any]) -> str | None:
@@ -275,6 +276,6 @@ KINDS: dict[str, OperationKind] = {
         _RETRY,
     ),
     "unregister-broker": OperationKind("Remove a broker's registration, in KRaft mode.", (_NODE_KEY,), _RETRY),
-    "add-controller": OperationKind("Add a voter to a dynamic quorum.", _VOTER, _RETRY),
-    "remove-controller": OperationKind("Remove a voter from a dynamic quorum.", _VOTER, _RETRY),
+    "add-controller": OperationKind("Add a voter to a dynamic quorum.", _VOTER, _VOTER_OPTIONS),
+    "remove-controller": OperationKind("Remove a voter from a dynamic quorum.", _VOTER, _VOTER_OPTIONS),
 }

@@ -24,6 +24,8 @@ AS_KAFKA: tuple[type, ...] = (
     *all_bugs()["LATE-REGISTRATION"].patches,
     *all_bugs()["GONE-BEFORE-JOINING"].patches,
     *all_bugs()["SLEPT-THROUGH-CREATION"].patches,
+    *all_bugs()["REASSIGNMENT-CHANGED"].patches,
+    *all_bugs()["COMBINED-LOCKOUT"].patches,
 )
 
 

@@ -58,12 +58,12 @@ def test_the_target_may_be_committed_before_the_request_or_after_the_response(co
     assert violated(history) == []
 
 
-def test_kafka_keeps_the_removals_of_an_earlier_reassignment() -> None:
+def test_a_reassignment_must_end_the_removals_of_an_earlier_one() -> None:
     history = healed()
     history.commit(history.change(replicas=[2, 3, 4, 1], adding_replicas=[4], removing_replicas=[1]))
     history.asks("reassign", KEY, {"replicas": [1, 2, 3, 4]}, OK, MOVED)
     history.commit(history.change(replicas=[2, 3, 4], adding_replicas=[], removing_replicas=[]))
-    assert violated(history) == []
+    assert violated(history) == ["ReassignmentTakesEffect"]
 
 
 @pytest.mark.parametrize(
