@@ -287,7 +287,9 @@ class ReplicationControl:
         record = builder.build()
         return Result([] if record is None else [record], AdminResponse(None, {"topic_id": key[0]}))
 
-    def _retarget(self, builder: PartitionChangeBuilder, partition: PartitionRegistration, wanted: tuple[int, ...]) -> None:
+    def _retarget(
+        self, builder: PartitionChangeBuilder, partition: PartitionRegistration, wanted: tuple[int, ...]
+    ) -> None:
         """Set the targets of a reassignment (changePartitionReassignment, PartitionReassignmentReplicas).
 
         As in Kafka, if the new reassignment adds no replica, the adding list of the one in progress is kept.

@@ -31,7 +31,9 @@ def real(request: pytest.FixtureRequest) -> Iterator[RealController]:
 @few_or_all(25)
 @given(steps=SEQUENCES)
 def test_the_model_answers_as_kafka_does(real: RealController, steps: tuple[Step, ...]) -> None:
-    found = difference(real, ModelController(ControllerWorld(PATIENT, all_bugs()["REASSIGNMENT-CHANGED"].patches)), steps)
+    found = difference(
+        real, ModelController(ControllerWorld(PATIENT, all_bugs()["REASSIGNMENT-CHANGED"].patches)), steps
+    )
     assert found is None, found
 
 

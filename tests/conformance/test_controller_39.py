@@ -11,11 +11,12 @@ from comparisons.controller import PATIENT, difference
 from controller_node import ControllerWorld
 from model_side.controller import ModelController
 from model_side.release_39 import PATCHES, VERSION
-from fencepost.model.bugs.catalogue import all_bugs
 from real_side.controller import RealController, real_controller
 from sequences.controller import SEQUENCES
 from sequences.settings import few_or_all, jars_or_skip
 from steps.controller import Heartbeat, Register, Step
+
+from fencepost.model.bugs.catalogue import all_bugs
 
 
 @pytest.fixture(scope="module")

@@ -15,6 +15,8 @@ continues.
 - An election or a reassignment finds its topic invalid or unknown, but the topic was created and never deleted. (A
   deposed controller may not know a topic, so an unknown one must have been created before any fault on a server.)
 - A reassignment is refused because none is in progress, but it does not ask to cancel one.
+- A refusal states something about a topic, such as that it needs no election or has an illegal name. But its name is
+  legal, and it has never existed.
 - A voter change finds no leader, although all servers had recovered and no node has changed its role since.
 - A consumer's leave is malformed, although the same client was able to join.
 - A change is invalid, but it removes a setting, sets a quota or a user's credential to a whole number above 0, or adds
@@ -28,6 +30,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, OVERTAKEN_BATCH, Cause
+from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -43,6 +46,16 @@ FALSE_REFUSAL = Rule(
 _OnPartition = ev.Produce | ev.ListOffsets | ev.FinalRead
 _OnTopic = ev.DescribeConfig | ev.AlterConfig
 _OnGroup = ev.Poll | ev.Subscribe | ev.CommitOffsets | ev.FetchOffsets
+_OnMissingTopic = _OnTopic | ev.DeleteTopic | ev.CreatePartitions | ev.ElectLeader | ev.Reassign
+#: These cannot be the reason to refuse a request about a missing topic with a legal name.
+_NOT_FOR_MISSING_TOPICS = (
+    "TOPIC_ALREADY_EXISTS",
+    "INVALID_TOPIC_EXCEPTION",
+    "INVALID_PARTITIONS",
+    "ELECTION_NOT_NEEDED",
+    "PREFERRED_LEADER_NOT_AVAILABLE",
+    "ELIGIBLE_LEADERS_NOT_AVAILABLE",
+)
 #: No timeout is this short, so a faster response is not that of a retry.
 _QUICK_US = 100_000
 
@@ -98,6 +111,22 @@ class FalseRefusals(BaseChecker):
         if event.error in ("INVALID_REQUEST", "INVALID_CONFIG") and _is_surely_valid(event):
             message = f"A client's {event.f} {event.key} was refused with {event.error}, although it was valid"
             self.report(FALSE_REFUSAL, message, event)
+
+    @handles()
+    def _on_missing_topic(self, event: _OnMissingTopic) -> None:
+        # An application's request can be malformed in ways that the history does not show.
+        has_only_name = isinstance(event, ev.DeleteTopic | ev.DescribeConfig) and "application" not in self.header
+        if event.error not in _NOT_FOR_MISSING_TOPICS and not (
+            has_only_name and f"{event.error}".startswith("INVALID_")
+        ):
+            return
+        topic = topic_of(event.key) if isinstance(event, ev.ElectLeader | ev.Reassign) else event.key
+        may_exist = topic in self._first_creations or any(
+            topic_of(name) == topic for name, _ in self.state.metadata.elections
+        )
+        if not may_exist and re.fullmatch(r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,248}", topic):
+            why = "although that topic has never existed, and its name is legal"
+            self.report(FALSE_REFUSAL, f"A client's {event.f} {event.key} was refused with {event.error}, {why}", event)
 
     @handles()
     def _on_voter_change(self, event: ev.AddController | ev.RemoveController) -> None:

@@ -139,3 +139,33 @@ def test_a_valid_change_is_not_refused_as_invalid(f: str, key: str, change: dict
     history.add(INVOKE, f, process=0, key=key, value=change)
     history.add(FAIL, f, process=0, key=key, value=change, error="INVALID_REQUEST")
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
+
+
+@pytest.mark.parametrize(
+    ("f", "key", "error", "is_false"),
+    [
+        ("delete-topic", "missing", UNKNOWN, False),
+        ("delete-topic", "missing", "INVALID_REQUEST", True),
+        ("delete-topic", "not legal", "INVALID_TOPIC_EXCEPTION", False),
+        ("elect-leader", "missing-0", "ELECTION_NOT_NEEDED", True),
+        ("elect-leader", KEY, "ELECTION_NOT_NEEDED", False),
+        ("elect-leader", "asked-0", "ELECTION_NOT_NEEDED", False),
+    ],
+)
+def test_a_refusal_says_nothing_else_about_a_missing_topic(f: str, key: str, error: str, is_false: bool) -> None:
+    history = PartitionHistory()
+    history.add(INVOKE, "create-topic", process=1, key="asked", value={})
+    history.add(INVOKE, f, process=0, key=key, value={})
+    history.add(FAIL, f, process=0, key=key, value={}, error=error)
+    assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
+
+
+@pytest.mark.parametrize("has_resigned", [False, True])
+def test_a_voter_change_finds_the_leader_of_a_recovered_quorum(has_resigned: bool) -> None:
+    history = PartitionHistory()
+    recover(history)
+    history.add(INVOKE, "remove-controller", process=0, key="103", value={})
+    if has_resigned:
+        history.observe("raft-state", 101, None, {"state": "resigned"}, leader_epoch=1)
+    history.add(INFO, "remove-controller", process=0, key="103", value={}, error="NOT_LEADER_OR_FOLLOWER")
+    assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * (not has_resigned)
