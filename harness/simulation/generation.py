@@ -119,17 +119,12 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
         broker_request_timeout_us=kafka.request_timeout_us,
         coordinators_percent=_coordinators_percent(spec, config),
         unreached=_unreached(config, times),
-        is_about_coordinators=_is_about_coordinators(spec, config),
     )
 
 
-def _is_about_coordinators(spec: RunSpec, config: EffectiveConfig) -> bool:
-    is_chosen = GENERATED in map(spec.sources.get, ("group.protocol", "partition.assignment.strategy"))
-    return uses_transactions(replace(spec, draws_cluster=False)) or (config.client.configures_groups and not is_chosen)
-
-
 def _coordinators_percent(spec: RunSpec, config: EffectiveConfig) -> int:
-    if _is_about_coordinators(spec, config):
+    is_chosen = GENERATED in map(spec.sources.get, ("group.protocol", "partition.assignment.strategy"))
+    if uses_transactions(replace(spec, draws_cluster=False)) or (config.client.configures_groups and not is_chosen):
         return _ASKED_PERCENT
     return _TRANSACTIONS_PERCENT if uses_transactions(spec) else _GROUPS_PERCENT
 

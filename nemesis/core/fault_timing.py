@@ -20,7 +20,6 @@ class FaultTiming:
     group_protocol: `classic` or `consumer` if the run sets how its consumers rebalance or commit, otherwise empty.
     broker_request_timeout_us: after this time, a broker retries a request to another broker.
     coordinators_percent: the share of the general schedules that hit only coordinators and their clients.
-    is_about_coordinators: whether the user or a bug has asked for transactions or a way to rebalance.
     unreached: the failpoints and types of message that the run's settings rule out.
     """
 
@@ -39,7 +38,6 @@ class FaultTiming:
     broker_request_timeout_us: int = 3_000_000
     coordinators_percent: int = 0
     unreached: tuple[str, ...] = ()
-    is_about_coordinators: bool = False
 
     @property
     def side(self) -> str:

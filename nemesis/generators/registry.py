@@ -220,7 +220,7 @@ MIGRATION_SEQUENCES = tuple(
 
 #: What consecutive seeds of the default campaign use: general episodes, several sequences, or one sequence repeatedly.
 GENERAL_SEED, SEQUENCES_SEED, SINGLE_SEED = "general", "sequences", "single"
-#: Some general seeds become this if the workload adds groups of coordinators. So do single ones, if it was asked for.
+#: Some general and single seeds become this if the workload adds groups of coordinators.
 COORDINATORS_SEED = "coordinators"
 ROUND = (GENERAL_SEED, SEQUENCES_SEED, GENERAL_SEED, SINGLE_SEED, GENERAL_SEED)
 

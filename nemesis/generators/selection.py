@@ -107,10 +107,7 @@ def plan_of(streams: Callable[[str], RandomSource], timing: FaultTiming, selecti
     """Return the plan of the schedule that `generate_schedule` returns for the same arguments."""
     rng, mix = streams("plan"), _with_more(_without_beyond(selection)[0])[0]
     use = registry.GENERAL_SEED if mix == GENERAL else use_of(seed)
-    is_aimed = rng.chance(timing.coordinators_percent, 100)
-    if use == registry.SINGLE_SEED:
-        # Each sequence has few turns, and must not lose one because the seed happens to have chosen transactions.
-        is_aimed = timing.is_about_coordinators
+    is_aimed = rng.chance(timing.coordinators_percent, 100) or use == registry.SINGLE_SEED
     if mix not in MIXES or use == registry.SEQUENCES_SEED:
         return Plan(use)
     if is_aimed and coordinator_groups(timing):

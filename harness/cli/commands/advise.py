@@ -132,7 +132,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         (advise_output.print_markdown if form == "markdown" else advise_output.print_text)(answer)
     output.warn_unstored([advice.lost, advice.shrunk.unstored if advice.shrunk else None])
     write_junit(options["junit"], "advise", lambda: advise_output.junit_cases(answer))
-    return EXIT_CODES[advice.gate_verdict or advice.verdict]
+    return EXIT_CODES[advice.verdict if advice.gate_verdict is None else advice.gate_verdict]
 
 
 def _plan(options: dict[str, Any], jobs: int, form: str) -> "Plan":

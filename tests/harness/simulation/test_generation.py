@@ -9,7 +9,7 @@ from fencepost.harness.simulation.timing import phases
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.generator import in_time
-from fencepost.nemesis.generators.selection import Plan, plan_of
+from fencepost.nemesis.generators.selection import plan_of
 
 
 @cache
@@ -22,10 +22,10 @@ def completed(spec: RunSpec) -> RunSpec:
     return complete(spec, config, phases(spec.mode, spec.duration_us, config))
 
 
-def plan(spec: RunSpec) -> Plan:
+def quiet_us(spec: RunSpec) -> int | None:
     config = config_of(spec)
     timing = fault_timing_of(spec, config, phases(spec.mode, spec.duration_us, config))
-    return plan_of(partial(Stream, spec.seed), timing, spec.draw_from, spec.seed)
+    return plan_of(partial(Stream, spec.seed), timing, spec.draw_from, spec.seed).quiet_us
 
 
 def test_many_default_seeds_have_transactions_of_each_version_and_each_group_protocol() -> None:
@@ -47,17 +47,9 @@ def test_only_a_version_1_that_the_seed_chose_gets_a_new_producer_for_each_trans
     assert counts[1][0] < counts[1][1] // 2
 
 
-def test_a_sequence_keeps_its_turn_unless_transactions_were_asked_for() -> None:
-    chosen = next(cluster(seed) for seed in range(3, 100, 5) if uses_transactions(cluster(seed)))
-    asked = with_generated_cluster(RunSpec(seed=chosen.seed, draws_cluster=True, workload_kind="transactions"))
-    assert (plan(chosen).use, plan(asked).use) == ("single", "coordinators")
-
-
 def test_after_a_seed_has_fallen_quiet_nothing_changes_a_group_or_a_producer() -> None:
-    spec = next(
-        cluster(seed) for seed in range(100) if uses_transactions(cluster(seed)) and plan(cluster(seed)).quiet_us
-    )
-    from_us, whole = plan(spec).quiet_us, completed(spec)
+    spec = next(cluster(seed) for seed in range(100) if uses_transactions(cluster(seed)) and quiet_us(cluster(seed)))
+    from_us, whole = quiet_us(spec), completed(spec)
     assert all(fault.get("at_us", fault.get("at_point", {}).get("from_us")) < from_us for fault in whole.faults)
     later = [one for one in whole.workload if one["at_us"] >= from_us and one.get("quiet") != "service"]
     assert {"produce", "poll"} <= {one["f"] for one in later}
