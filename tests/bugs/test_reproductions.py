@@ -14,7 +14,7 @@ from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import guards_of
 
 #: Their runs take several seconds each.
-_LONG = ("KAFKA-16171", "MIG-LOST-ANSWER")
+_LONG = ("COMBINED-LOCKOUT", "KAFKA-16171", "MIG-LOST-ANSWER")
 
 
 def broken(result: RunResult) -> set[str]:
