@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from documents import HOW_TO, assert_as_shown
 from kafka import KafkaAdminClient, TopicPartition
 from kafka.admin import (
     ACL,
@@ -27,6 +28,7 @@ from kafka.admin import (
 from real_side.secured_node import KEY_PASSWORD, MODULE, PASSWORD, VERSION, SecuredNode, secured_node
 from sequences.settings import jars_or_skip
 
+from docs.transcripts import follow
 from fencepost.harness.real.kafka.clients.admin import AdminOperations
 from fencepost.harness.real.kafka.connection.bootstrap import LoginRefused, connect
 from fencepost.harness.real.kafka.connection.connector import Connector
@@ -171,6 +173,19 @@ def test_an_existing_node_is_valid_and_left_unchanged(
     stored = "".join(file.read_text() for file in (tmp_path / report["run_directory"]).iterdir() if file.is_file())
     assert PASSWORD not in stored
     assert _FOREIGN not in stored
+
+
+def test_the_how_to(
+    kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("BROKERS", kafka.plain)
+    (tmp_path / "kafka-1.pid").write_text(str(kafka.pid))
+    try:
+        assert_as_shown(follow(HOW_TO / "test-an-existing-cluster.md", tmp_path))
+    finally:
+        os.kill(kafka.pid, signal.SIGCONT)
+    report = json.loads((tmp_path / "store" / "real-kafka-1" / "results.json").read_text())
+    assert (list(report["coverage"]["faults"]), _names(admin)) == (["pause"], [])
 
 
 def test_transactions_and_the_consumer_protocol_work_over_tls(

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from command_line import in_process
+from documents import assert_as_shown
 from examples_budget import spread
 from locations import ROOT
 
@@ -12,10 +13,12 @@ from docs.transcripts import follow, in_shell
 
 #: These pages have only quick commands of Fencepost, which run in the test's process.
 QUICK = ("README", "check-your-own-history", "find-anomalies", "read-a-failure", "write-a-schedule")
+#: These need a JVM. `make conformance` follows them, in the tests of `fencepost real`.
+REAL = ("real-clusters", "test-an-existing-cluster", "test-zookeeper")
 SHOWING = [
     page
     for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
-    if "```console" in page.read_text(encoding="utf-8")
+    if page.stem not in REAL and "```console" in page.read_text(encoding="utf-8")
 ]
 SLOW = [page for page in SHOWING if page.stem not in QUICK and page.parent.name != "tutorial"]
 #: `make soak` follows the tutorials and a few other slow pages, and `make soak-all` all of them.
@@ -37,7 +40,4 @@ def test_a_page_shows_what_its_commands_print(
         code, output, _ = in_process(monkeypatch, capsys)(*shlex.split(line)[1:])
         return code, output
 
-    steps = list(follow(page, tmp_path, in_this_process if page.stem in QUICK else in_shell))
-    assert steps
-    if wrong := [step.report() for step in steps if not step.is_as_shown]:
-        pytest.fail("\n".join(wrong), pytrace=False)
+    assert_as_shown(follow(page, tmp_path, in_this_process if page.stem in QUICK else in_shell))

@@ -2,7 +2,15 @@
 
 import re
 import shlex
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
+
+import pytest
+from locations import ROOT
+
+from docs.transcripts import Step
+
+HOW_TO = ROOT / "docs" / "how-to"
 
 
 def examples(page: Path) -> list[list[str]]:
@@ -20,3 +28,19 @@ def python_files(page: Path) -> list[str]:
     """The fenced Python of a page that is a file by itself: what begins with its imports."""
     blocks = re.findall(r"^```python\n(.*?)^```", page.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
     return [block for block in blocks if block.startswith(("import ", "from "))]
+
+
+def assert_as_shown(steps: Iterable[Step], races: Mapping[str, Sequence[str]] | None = None) -> None:
+    """Fail unless there are commands, and each has printed what its page shows.
+
+    races: a part of a command whose result the page calls uncertain -> what it may print instead.
+    """
+    steps = list(steps)
+    assert steps
+    wrong = []
+    for step in steps:
+        others = [shown for part, listed in (races or {}).items() if part in step.command for shown in listed]
+        if not any(step._replace(shown=shown).is_as_shown for shown in (step.shown, *others)):
+            wrong.append(step.report())
+    if wrong:
+        pytest.fail("\n".join(wrong), pytrace=False)

@@ -12,8 +12,10 @@ from typing import Any
 
 import pytest
 from declared_fields import differences
+from documents import HOW_TO, assert_as_shown
 from real_sandbox import why_not
 
+from docs.transcripts import follow
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.real.java.distributions import java_command, zookeeper_class_path
 from fencepost.histories.errors import InputError
@@ -137,6 +139,15 @@ def test_one_impossible_read_is_found(real_run: tuple[Path, dict[str, Any]]) -> 
     ]
     rules = {rule for result in run_checkers(history.header, events) for rule in result.counts}
     assert "SessionOrder" in rules
+
+
+@pytest.mark.conformance
+def test_the_how_to(tmp_path: Path) -> None:
+    races = {
+        "forgotten-disk-error": ["VALID ... 2 faults in ...", "INVALID ... every write to the disk of ..."],
+        "fencepost check": ["VALID ... model versioned-register ...", "INVALID ... model versioned-register ..."],
+    }
+    assert_as_shown(follow(HOW_TO / "test-zookeeper.md", tmp_path), races)
 
 
 @pytest.mark.conformance

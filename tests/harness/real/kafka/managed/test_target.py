@@ -13,9 +13,11 @@ from typing import Any
 
 import pytest
 from declared_fields import differences
+from documents import HOW_TO, assert_as_shown
 from exhaustive import first_or_all
 from real_sandbox import why_not
 
+from docs.transcripts import follow
 from fencepost import read_history
 from fencepost.harness.conform.real_run import read_real_run
 from fencepost.harness.real.java.distributions import java_command, kafka_class_path
@@ -117,7 +119,14 @@ def test_an_unclean_election_loses_acknowledged_records(tmp_path: Path) -> None:
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("arguments", first_or_all([("--combined",), ("--mode", "zk", "--kafka-version", "3.9.1")]))
+def test_the_how_to(tmp_path: Path) -> None:
+    races = {"conform": ["... run store/real-kafka-1: Kafka 4.4.0, ... model 20 seeds; ... agrees responses: 30 ..."]}
+    assert_as_shown(follow(HOW_TO / "real-clusters.md", tmp_path), races)
+
+
+@pytest.mark.conformance
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("arguments", [("--combined",), ("--mode", "zk", "--kafka-version", "3.9.1")])
 def test_a_sound_cluster_is_valid_under_kills_partitions_and_pauses(tmp_path: Path, arguments: tuple[str, ...]) -> None:
     schedule = [
         {"kind": "kill", "at": "6s", "duration": "3s", "target": "leader orders-0"},
