@@ -3,7 +3,8 @@
 Brokers answer from images that may be stale. As in Kafka, the client ignores a partition's leader if it has seen a
 higher leader epoch for the same topic id. It accepts everything else.
 
-Not modelled: racks, replicas and the list of brokers. Clients use their bootstrap list, which has all brokers.
+Not modelled: racks and replicas. Kafka's clients always choose among the brokers of their last metadata. These use
+their bootstrap list, which has all brokers, unless a broker keeps refusing them a producer id.
 """
 
 from fencepost.model.protocol.data import MetadataResponse, PartitionMetadata
@@ -13,13 +14,14 @@ UNKNOWN = (-1, -1)
 
 
 class Metadata:
-    """The cached topics and leaders. max_age_us: metadata.max.age.ms."""
+    """The cached topics and leaders. max_age_us: metadata.max.age.ms. brokers: those of the last response."""
 
-    __slots__ = ("_epochs", "_leaders", "_max_age_us", "_topic_ids", "_topics", "_updated_us")
+    __slots__ = ("_epochs", "_leaders", "_max_age_us", "_topic_ids", "_topics", "_updated_us", "brokers")
 
     def __init__(self, max_age_us: int) -> None:
         self._max_age_us = max_age_us
         self._updated_us = 0
+        self.brokers: tuple[int, ...] = ()
         #: The topics of the last response, each while the same description would change nothing.
         self._topics: dict[str, object] = {}
         self._topic_ids: dict[str, str] = {}
@@ -30,7 +32,7 @@ class Metadata:
 
     def update(self, response: MetadataResponse, now_us: int) -> None:
         """Update the cache from a response that lists all topics."""
-        self._updated_us = now_us
+        self._updated_us, self.brokers = now_us, response.brokers
         last = self._topics
         if response.topics == last:
             return

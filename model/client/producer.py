@@ -94,7 +94,7 @@ class Producer:
 
     def _try(self, operation: Operation, batch: ProducerBatch) -> None:
         if operation.data["idempotent"] and self._producer_id < 0:
-            self._ask_producer_id(operation, batch)
+            self._ask_producer_id(operation, batch, self._client.now_us)
         else:
             self._client.with_leader(
                 operation, operation.data["topic"], operation.data["partition"], self._send, operation, batch
@@ -102,31 +102,40 @@ class Producer:
 
     # --- the producer id ------------------------------------------------------------------------------------------
 
-    def _ask_producer_id(self, operation: Operation, batch: ProducerBatch) -> None:
+    def _ask_producer_id(
+        self, operation: Operation, batch: ProducerBatch, since_us: int, only_listed: bool = False
+    ) -> None:
+        """since_us: when it first asked for this batch. only_listed: choose among the brokers of the last metadata."""
         client = self._client
         if operation.is_open:
+            listed = client.metadata.brokers if only_listed else ()
             client.request(
-                client.any_broker(),
+                client.connections.least_loaded(listed) if listed else client.any_broker(),
                 "producer-id",
                 InitProducerIdRequest(client.principal),
                 client.producer_config.request_timeout_us // 3,
                 self._on_producer_id,
                 operation,
                 batch,
+                since_us,
             )
 
     def _on_producer_id(
-        self, response: InitProducerIdResponse | None, operation: Operation, batch: ProducerBatch
+        self, response: InitProducerIdResponse | None, operation: Operation, batch: ProducerBatch, since_us: int
     ) -> None:
+        client, config = self._client, self._client.producer_config
         if not operation.is_open:
             return
         if response is not None and response.error == errors.CLUSTER_AUTHORIZATION_FAILED:
-            self._client.refuse(operation, PRODUCE, response.error)
+            client.refuse(operation, PRODUCE, response.error)
             return
         if response is None or response.error is not None:
-            self._client.schedule(
-                self._client.producer_config.retry_backoff_us, self._ask_producer_id, operation, batch
-            )
+            retry = self._ask_producer_id, operation, batch, since_us
+            if response is not None and client.now_us - since_us >= config.delivery_timeout_us // 2:
+                # An unregistered broker still answers, but never gets ids. Metadata does not list it.
+                client.schedule(config.retry_backoff_us, client.ask_metadata, *retry, True)
+            else:
+                client.schedule(config.retry_backoff_us, *retry)
             return
         self._producer_id, self._producer_epoch = response.producer_id, response.producer_epoch
         self._try(operation, batch)

@@ -10,6 +10,7 @@ from fencepost.model.protocol.data import (
     InitProducerIdRequest,
     InitProducerIdResponse,
     MetadataRequest,
+    MetadataResponse,
     ProduceRequest,
     ProduceResponse,
 )
@@ -141,6 +142,16 @@ def test_a_producer_without_write_permission_fails_at_once() -> None:
         ("invoke", None),
         ("fail", errors.CLUSTER_AUTHORIZATION_FAILED),
     ]
+
+
+def test_a_producer_leaves_an_unregistered_broker_that_has_no_producer_ids() -> None:
+    setup = ScriptedClient([produce(idempotent=True)], brokers=2)
+    unregistered, listed = setup.brokers
+    listed.answers[InitProducerIdRequest] = [REFUSED]  # so the producer has a connection only to the other
+    unregistered.answers[InitProducerIdRequest] = [InitProducerIdResponse(errors.COORDINATOR_LOAD_IN_PROGRESS)] * 9_000
+    unregistered.answers[MetadataRequest] = [MetadataResponse(None, (listed.node_id,), 101, {}, 10)] * 2
+    completion = setup.run_until(setup.client.config.delivery_timeout_us)[-1]
+    assert (completion.type, listed.producer_ids, unregistered.producer_ids) == ("ok", 1, 0)
 
 
 def test_a_definite_refusal_fails_and_keeps_the_process() -> None:
