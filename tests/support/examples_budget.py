@@ -15,6 +15,11 @@ def examples(full: int) -> int:
     return full if IS_SOAK else full // 4
 
 
+def all_scenarios_or(one: str) -> str:
+    """Return `all` in `make soak-all`, and otherwise this scenario: all of them take five minutes in real time."""
+    return "all" if _IS_ALL else one
+
+
 def spread(most: int, cases: Sequence[T]) -> list[T]:
     """Return all cases in `make soak-all`, and otherwise at most this many, from all over the list."""
     number = len(cases) if _IS_ALL else min(most, len(cases))

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
+from examples_budget import all_scenarios_or
 from locations import ROOT
 from plugged_pytest import run_pytest
 
@@ -288,7 +289,7 @@ def test_the_examples(fencepost: Command, example: str, verdict: str) -> None:
         "--pipeline",
         "orders:invoices",
         "--schedule",
-        "all",
+        all_scenarios_or("crash-after-commit") if verdict == "invalid" else "all",
         sys.executable,
         EXAMPLES / example,
     )

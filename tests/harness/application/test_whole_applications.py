@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
+from examples_budget import all_scenarios_or
 from locations import ROOT
 from plugged_pytest import run_pytest
 
@@ -437,7 +438,7 @@ def test_the_examples(fencepost: Command, example: str, is_careful: bool) -> Non
         "exec",
         *options,
         "--schedule",
-        "all" if is_careful else scenario,
+        all_scenarios_or(scenario) if is_careful else scenario,
         sys.executable,
         "careful.py" if is_careful else "careless.py",
     )

@@ -271,12 +271,19 @@ def test_it_says_that_hashes_differ_between_processes(virtual_cluster) -> None:
 @pytest.mark.soak
 def test_generated_faults_must_be_used(tmp_path: Path) -> None:
     source = """
+import aiokafka, pytest
 from hypothesis import given, settings
 from fencepost.strategies import application_faults
 
+async def send(servers):
+    async with aiokafka.AIOKafkaProducer(bootstrap_servers=servers) as producer:
+        await producer.send_and_wait("orders", b"first")
+
+@pytest.mark.virtual_cluster("orders", brokers=1, controllers=1)
 @settings(max_examples=2)
 @given(faults=application_faults())
-def test_orders(virtual_cluster, faults): pass
+def test_orders(virtual_cluster, faults):
+    virtual_cluster.run(send)
 """
     done = run_pytest(tmp_path, source)
     assert done.returncode == 1

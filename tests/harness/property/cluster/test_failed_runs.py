@@ -89,7 +89,7 @@ from hypothesis import example, given, settings, strategies as st
 @given(number=st.integers(0, 3))
 EXAMPLES
 def test_both(cluster, number):
-    operation = {"at_us": 1_500_000, "client": 0, "f": "fetch-offsets", "group": "billing", "partitions": []}
+    operation = {"at_us": 1_500_000, "client": 0, "f": "fetch-offsets", "group": "g", "partitions": ["orders-0"]}
     if number % 2:
         raise ValueError(f"odd: {cluster.run([], [operation]).kept()}")
     raise KeyError(f"even: {cluster.run([], []).kept()}")
