@@ -73,7 +73,7 @@ class Course:
     faults_from_us: int | None = None
     #: The names of the requests that it has sent, such as `produce`. It is filled when it has ended.
     used_apis: set[str] = field(default_factory=set)
-    #: The gap that says that it has sent none, or None.
+    #: The gap that says so, if a program that Fencepost was to start has sent none. Most other gaps follow from it.
     not_connected: str | None = None
     #: Why a lack of progress or a failed `--verify` need not be the application's fault, or None.
     doubt: str | None = None

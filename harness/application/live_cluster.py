@@ -434,9 +434,9 @@ class LiveCluster:
     def _wire_gaps(self, course: Course) -> list[Gap]:
         execution = self.server.execution
         gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
-        course.not_connected = why_not_connected(execution, course, self.has_processes)
-        if course.not_connected is not None:
-            gaps.append(Gap(GapKind.NOT_CHECKED, course.not_connected))
+        if (why := why_not_connected(execution, course, self.has_processes)) is not None:
+            gaps.append(Gap(GapKind.NOT_CHECKED, why))
+            course.not_connected = why if self.has_processes or course.failures else None
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
         elif not any(supervisor.kills for supervisor in self._supervisors):
