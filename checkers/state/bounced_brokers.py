@@ -72,6 +72,8 @@ class BouncedBrokers:
         for fault, epoch in list(self._at_fault.items()):
             if self._epochs.get(fault.node, epoch) != epoch:
                 fault.unseen = "the KRaft quorum took over before a ZooKeeper-mode controller had handled the restart"
+            elif fault in self._watched:  # It is still away, so its ISR counts when it registers with the quorum.
+                fault.isr_at_registration = None
         self._at_fault.clear()
         self._watched.clear()
 

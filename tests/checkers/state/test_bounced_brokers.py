@@ -91,6 +91,19 @@ def test_the_last_replica_standing_is_excused_once_its_failure_was_handled(whole
     assert history.reasons() == ["last-replica-standing"]
 
 
+@pytest.mark.parametrize("isr", [(2,), (2, 3)])
+def test_the_isr_of_a_broker_that_is_away_at_a_migration_counts_when_it_returns(isr: tuple[int, ...]) -> None:
+    history = committed()
+    history.dies(2, lost_from=1)
+    lists(history, 1, {}, dead=(1, 2, 3))
+    history.commit(("ZkMigrationStateRecord", {"zk_migration_state": 1}))
+    history.commit(history.change(isr))
+    history.register(2, fenced=False)
+    lead_without_tail(history, 2, isr)
+    assert ("LeaderCompleteness" in history.rules()) == (isr != (2,))
+    assert history.reasons() == ["last-replica-standing"] * (isr == (2,))
+
+
 def test_a_broker_that_left_the_isr_and_leads_again_without_its_tail_is_a_violation() -> None:
     history = committed()
     history.dies(2, lost_from=1)
