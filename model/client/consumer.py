@@ -185,6 +185,10 @@ class Consumer:
             for (tp, offset), epoch in zip(response.offsets, response.leader_epochs, strict=True):
                 member.positions[tp] = max(0, offset)
                 self.read_epochs.note_committed(tp, epoch)
+                # A deposed leader would call the offset truncated. Kafka protects every consumer in this way, and then
+                # blocks one whose offset was committed for a deleted topic of the same name.
+                if operation.data.get("transform"):
+                    client.metadata.note_epoch(*tp, epoch)
             self._fetch(operation, member, may_ask=True)
         elif error in AUTHORISATION_FAILED:
             client.complete(operation, FAIL, None, error)

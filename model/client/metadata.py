@@ -27,7 +27,7 @@ class Metadata:
         self._topic_ids: dict[str, str] = {}
         #: topic -> (leader, leader epoch) by partition
         self._leaders: dict[str, list[tuple[int, int]]] = {}
-        #: (topic id, partition) -> the highest leader epoch seen
+        #: (topic id, partition) -> the highest leader epoch seen. A name stands for an id that is not known yet.
         self._epochs: dict[tuple[str, int], int] = {}
 
     def update(self, response: MetadataResponse, now_us: int) -> None:
@@ -48,12 +48,22 @@ class Metadata:
         known = self._leaders[topic] if self._topic_ids.get(topic) == topic_id else ()
         leaders = []
         for index, (leader, leader_epoch, _) in enumerate(partitions):
+            if (topic, index) in self._epochs:
+                noted = self._epochs.pop((topic, index))
+                self._epochs[topic_id, index] = max(noted, self._epochs.get((topic_id, index), -1))
             if leader_epoch >= self._epochs.get((topic_id, index), -1):
                 self._epochs[topic_id, index] = leader_epoch
                 leaders.append((leader, leader_epoch))
             else:
                 leaders.append(known[index] if index < len(known) else UNKNOWN)
         return leaders
+
+    def note_epoch(self, topic: str, partition: int, leader_epoch: int) -> None:
+        """Use no leader of an earlier epoch from now on (Metadata.updateLastSeenEpochIfNewer)."""
+        place = self._topic_ids.get(topic, topic), partition
+        if leader_epoch > self._epochs.get(place, -1):
+            self._epochs[place] = leader_epoch
+            self.forget_leader(topic, partition)
 
     def partitions_of(self, topic: str) -> int | None:
         """How many partitions the topic has, None when it is not known."""

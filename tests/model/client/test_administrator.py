@@ -233,3 +233,18 @@ def test_a_killed_client_leaves_its_write_in_doubt_and_starts_as_another_process
     events = setup.run_until(3 * SECOND)
     assert [(event.type, event.process) for event in events] == [("invoke", 2), ("info", 2), ("invoke", 8), ("ok", 8)]
     assert setup.client.idle
+
+
+@pytest.mark.parametrize("is_known", [False, True])
+def test_the_epoch_of_a_committed_offset_rules_out_earlier_leaders(is_known: bool) -> None:
+    def described(leader: int, epoch: int) -> MetadataResponse:
+        return MetadataResponse(None, (1, 2), 101, {"orders": ("id", (PartitionMetadata(leader, epoch, ()),))}, 10)
+
+    metadata = Metadata(1_000_000)
+    if is_known:
+        metadata.update(described(1, 0), 0)
+    metadata.note_epoch("orders", 0, 1)
+    metadata.update(described(1, 0), 0)
+    assert metadata.leader_of("orders", 0, 0) == UNKNOWN
+    metadata.update(described(2, 1), 0)
+    assert metadata.leader_of("orders", 0, 0) == (2, 1)
