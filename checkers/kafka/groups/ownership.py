@@ -42,6 +42,8 @@ class Ownership(ConsumerChecker):
         self._void_in_group: dict[str, int] = {}
         #: member -> epoch -> the last event in which a consumer group sent it
         self._sent: dict[_Member, dict[int, ev.MemberEpochSent]] = {}
+        #: (member, generation) -> the last event in which a classic group stored its assignment
+        self._stored: dict[tuple[_Member, int], ev.GroupAssignment] = {}
         #: consumer of a classic group -> the gains of its partitions by others in a later generation
         self._overtaken: dict[str, list[tuple[str, ev.ConsumerRebalanced]]] = {}
         #: member -> the event in which its consumer began to leave, until it has a response; -> its last removal
@@ -55,6 +57,10 @@ class Ownership(ConsumerChecker):
     @handles()
     def _on_epoch_sent(self, event: ev.MemberEpochSent) -> None:
         self._sent.setdefault((event.key, event.member), {})[event.member_epoch] = event
+
+    @handles()
+    def _on_assignment(self, event: ev.GroupAssignment) -> None:
+        self._stored.update((((event.key, member), event.generation), event) for member in event.assignment)
 
     @handles()
     def _on_generation(self, event: ev.GroupGeneration) -> None:
@@ -125,9 +131,15 @@ class Ownership(ConsumerChecker):
             f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got {partition} in epoch "
             f"{gain.generation}. But {owner} had not given it up, and was still a member"
         )
-        earlier = min(gain, owner.rebalanced or gain)
-        cause = loss_of_group(self.header, self.state, gain.key, earlier, earlier.member)
+        since, member = min((self._origin_of(claim), claim.member) for claim in (gain, owner.rebalanced or gain))
+        cause = loss_of_group(self.header, self.state, gain.key, since, member)
         self.report(DOUBLE_OWNER, message, event, (gain.index, *others), cause=cause)
+
+    def _origin_of(self, claim: ev.ConsumerRebalanced) -> Event:
+        """Return the coordinator's decision that a consumer has acted on, which a busy one does much later."""
+        member = claim.key, claim.member
+        decision = self._sent.get(member, {}).get(claim.generation) or self._stored.get((member, claim.generation))
+        return decision if decision is not None and decision.index < claim.index else claim
 
     # --- leaving --------------------------------------------------------------------------------------------------
 

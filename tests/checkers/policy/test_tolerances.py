@@ -381,6 +381,21 @@ def lost_generation(bug):
     return checked(history.header, history.events, "ownership")
 
 
+@scenario(causes.LOST_WITH_LOG, "NoDoubleClientAssignment")
+def lost_generation_of_busy_consumer(bug):
+    """Consumer a takes its assignment long after the loss. Beside: in another group. After: it was stored again."""
+    history = Cluster(reports_rebalances=True, recovery_us={"clients": SECOND})
+    group, stored = "audit" if bug == BESIDE else "billing", {"assignment": {"a": [KEY]}}
+    history.observe("group-assignment", 1, group, stored, generation=1)
+    history.lose(OFFSETS, "billing=g1[a:orders-0]", is_requested=True)
+    gains(history, "b", group)
+    history.wait(2)
+    if bug == AFTER:
+        history.observe("group-assignment", 3, group, stored, generation=1)
+    gains(history, "a", group)
+    return checked(history.header, history.events, "ownership")
+
+
 @scenario(causes.LOST_WITH_LOG, "AutoCommitNotAhead")
 def lost_input(bug):
     """The group commits an offset behind records that it has never polled."""
