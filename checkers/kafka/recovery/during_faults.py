@@ -430,11 +430,21 @@ class DuringFaults(DeadlineChecker):
         created = self.state.metadata.created.get(clock.key.partition("/")[2], 0)
         if self._controller is None or (clock.key and created < self._deletions.get(topic_of(clock.key), -1)):
             return
-        since_us = max(self._controller_since_us, self._ensemble_failover_us)
+        since_us = max(self._controller_since_us, self._ensemble_failover_us, self._reunion_us())
         for group in groups:
             nodes = (self._controller, *group)
             found_us = max([self._server_failover_us.get(node, 0) for node in nodes])
             yield self._with_quorum(nodes, self._limits_us["connections"], max(since_us, found_us), extra_us)
+
+    def _reunion_us(self) -> int:
+        """Return until when an ensemble that had no healthy majority may have been electing its leader."""
+        healthy_us = self.state.faults.majorities_since(self._quorums, ()) if self._is_zookeeper_mode else 0
+        if not healthy_us:
+            return 0
+        timeline = self.state.timeline
+        leader = timeline.zookeeper_leader()
+        elected = None if leader is None else timeline.last(NOW, ev.ZkState, node=leader)
+        return min(healthy_us + self._limits_us["quorum"], FOREVER_US if elected is None else elected.time_us)
 
     def _with_quorum(self, nodes: tuple[int, ...], settle_us: int, since_us: int = 0, extra_us: int = 0) -> Needs:
         managed_us = max([0, *map(self._managed_us, nodes)])

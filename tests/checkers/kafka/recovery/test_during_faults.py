@@ -263,6 +263,19 @@ def test_an_ensemble_that_may_have_lost_its_leader_gets_extra_time(affected: boo
     assert found(history, since_us + 3 * SECOND) == ([] if affected else ["IsrBoundedTime"])
 
 
+@pytest.mark.parametrize(("elected_s", "end_s", "is_late"), [(20, 24, True), (None, 24, False), (None, 26, True)])
+def test_an_ensemble_that_regains_its_majority_has_time_to_elect_a_leader(
+    elected_s: int | None, end_s: int, is_late: bool
+) -> None:
+    history = running(mode="zk", zookeepers=[201, 202, 203])
+    links = [[201, 202], [201, 203], [202, 203]]
+    fault(history, "majorities-ring", 10 * SECOND, 10 * SECOND, 201, 202, 203, links=links)
+    change(history, [11, 12])
+    if elected_s is not None:
+        history.observe("zk-state", 203, {"state": "leading"}, at_us=elected_s * SECOND)
+    assert found(history, end_s * SECOND - 1000) == ["IsrBoundedTime"] * is_late
+
+
 @pytest.mark.parametrize(("loads", "broken"), [(False, True), (True, False)])
 def test_a_new_leader_of_committed_offsets_loads_them_in_time(loads: bool, broken: bool) -> None:
     history = running()
