@@ -51,7 +51,7 @@ _VERDICTS = {"commit": COMMIT, "abort": ABORT}
 #: The reason for a state -> the requests that can be that reason.
 _CAUSED_BY = {"init": ("init",), "bump": ("init",), "fence": ("init",), "add": ("add",), "end": ("commit", "abort")}
 _FINAL_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE", "TRANSACTION_ABORTABLE")
-#: A change can be pending for one instant without a trace in the log, so only repeated responses count.
+#: A timer's refused change is pending for one instant without a trace in the log, so only repeated responses count.
 _BUSY_INSTANTS = 3
 
 
@@ -180,6 +180,8 @@ class TransactionRequests(ExchangeChecker):
         state, *others = seen
         if others or (state is not None and state.name in PREPARED):
             return False
+        if self.state.exchanges.waiting(ev.TxnRequest, response.node, response.key):
+            return False  # The change of that request may be pending, although the log has refused it.
         settled = response.node, response.key, state
         times_us = self._busy_us.setdefault(settled, set())
         times_us.add(response.time_us)

@@ -44,19 +44,22 @@ def test_a_difference_breaks_a_rule(f, having, change, rule):
 
 
 @pytest.mark.parametrize(
-    ("state", "is_settled", "responses", "is_false"),
+    ("state", "is_settled", "is_alone", "responses", "is_false"),
     [
-        ("Ongoing", True, 3, True),
-        ("Ongoing", True, 2, False),
-        ("Ongoing", False, 3, False),
-        ("PrepareAbort", True, 3, False),
+        ("Ongoing", True, True, 3, True),
+        ("Ongoing", True, False, 3, False),
+        ("Ongoing", True, True, 2, False),
+        ("Ongoing", False, True, 3, False),
+        ("PrepareAbort", True, True, 3, False),
     ],
 )
-def test_a_coordinator_is_busy_only_while_a_change_is_in_progress(state, is_settled, responses, is_false):
+def test_a_coordinator_is_busy_only_while_a_change_is_in_progress(state, is_settled, is_alone, responses, is_false):
     history = ProducerHistory(properties={"offsets.topic.num.partitions": "1"}, observations=["txn-request"])
     history.writes_state(state, "add")
     if is_settled:
         history.observe("txn-coordinator-loaded", 1, HOME, {}, coordinator_epoch=2)
+    if not is_alone:
+        history.observe("txn-request", 1, "app", {"api": "add", "producer": [7, 0], "request": 99})
     for number in range(responses):
         history.observe("txn-request", 1, "app", {"api": "commit", "producer": [6, 0], "request": number})
         history.add("observe", "txn-response", node=1, key="app", value={"request": number}, error=BUSY)
