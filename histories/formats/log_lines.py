@@ -1,9 +1,9 @@
 r"""Reads the operations in Jepsen's logs.
 
-A line has the process, type, function, value and an optional error, separated by tabs:
+A line has the process, type, function, value and an optional error, separated by tabs (shown as spaces):
 
-    2024-05-01 10:00:01,100{GMT}	INFO	[jepsen worker 3] jepsen.util: 3	:invoke	:cas	[1 4]
-    INFO  jepsen.util - 3	:info	:cas	[1 4]	:timed-out
+    2024-05-01 10:00:01,100{GMT}  INFO  [jepsen worker 3] jepsen.util: 3  :invoke  :cas  [1 4]
+    INFO  jepsen.util - 3  :info  :cas  [1 4]  :timed-out
 
 `jepsen.log` and Porcupine's test data have such lines. In `history.txt` they begin with the process. The function and
 the value are EDN. The error is the free text of the client's exception, and may span several lines. Old logs put the
