@@ -209,6 +209,8 @@ class GroupMembership(GroupRebalance):
         """Answer the JoinGroup so that the member computes no assignment. An old client gets the old leader id."""
         if group.state == DEAD or group.members.get(member.member_id) is not member:
             return
+        if member.awaiting_join is None:
+            return  # A rebalance has answered it, and its session counts from then.
         self.begin_session(shard, group, member)
         response = self.join_response(shard, group, member)
         if error is not None:

@@ -271,6 +271,18 @@ def test_a_replacement_that_the_log_refuses_changes_nothing() -> None:
     assert not broker.seen("group-member-removed")
 
 
+def test_a_replacement_that_is_stored_after_a_rebalance_renews_no_session() -> None:
+    broker = loaded_broker()
+    members = broker.form_group("i1", None)
+    back = broker.join("", "i1")
+    broker.leave(members[1])
+    assert back.only.generation == 2
+    broker.run(1_000_000)
+    broker.log.commit()
+    broker.run(SESSION_US - 500_000)
+    assert broker.seen("group-member-removed")[-1].value["member"] == back.only.member_id
+
+
 def test_a_replacement_whose_write_times_out_stands() -> None:
     broker = loaded_broker()
     members = broker.form_group("i1")
