@@ -3,6 +3,9 @@
 *ReassignmentTakesEffect.* Example: the controller acknowledges a reassignment and ignores it. The partition looks
 healthy, with a leader and a full ISR.
 
+*RebalanceCompletes.* A generation does not count if its leader sends nothing any more, because that consumer was closed
+while it waited for the join.
+
 These rules are checked at `quiet-end`. A permanent fault covers only its own node, and the groups whose partition is
 unavailable without that node.
 """
@@ -14,7 +17,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
-from fencepost.checkers.policy.causes import NODE_MISSING, Cause
+from fencepost.checkers.policy.causes import BUSY_APPLICATION, NODE_MISSING, Cause
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
@@ -129,19 +132,30 @@ class UnfinishedWork(RecoveryChecker):
 
     def _check_rebalances(self, end: Event, heal: Event) -> None:
         timeline = self.state.timeline
-        joins: dict[str, list[Event]] = {}
+        joins: dict[str, list[ev.GroupGeneration]] = {}
         for one in timeline.later(heal.index, ev.GroupGeneration):
             if one.members and one.time_us <= end.time_us - _GRACE_US:
                 joins.setdefault(one.key, []).append(one)
         for group, due in joins.items():
             is_assigned = any(timeline.later(heal.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group))
             is_late = due[-1].time_us >= (self.state.faults.late_us or 0)
-            if len(due) >= _FRUITLESS_GENERATIONS and is_late and not is_assigned:
+            if len(due) < _FRUITLESS_GENERATIONS or not is_late or is_assigned:
+                continue
+            if sum(not self._is_leader_gone(one) for one in due) < _FRUITLESS_GENERATIONS:
+                self.skip(REBALANCE, BUSY_APPLICATION)
+            else:
                 what = f"group {group} has completed {len(due)} joins since the faults, but never got an assignment"
                 first, last, cause = due[0], due[-1], self._cause(None, self.state.metadata.home(OFFSETS_TOPIC, group))
                 self.report_unrecovered(
                     REBALANCE, what, first.index, last.index, node=last.node, key=group, cause=cause
                 )
+
+    def _is_leader_gone(self, generation: ev.GroupGeneration) -> bool:
+        """Whether other members have sent requests since, but not the leader. A closed consumer's join stays valid."""
+        senders = {
+            one.member for one in self.state.timeline.later(generation.index, ev.GroupRequest, key=generation.key)
+        }
+        return bool(senders) and generation.leader not in senders
 
     def _cause(self, node: int | None, *partitions: str) -> Cause:
         """Return why this node, or the cluster for these partitions, cannot do its work."""

@@ -102,6 +102,15 @@ def test_a_group_that_keeps_rebalancing(generations: int, members: dict, is_assi
     assert violated(history) == rules
 
 
+@pytest.mark.parametrize(("sender", "rules"), [("a", ["RebalanceCompletes"]), ("b", [])])
+def test_a_generation_whose_leader_is_gone_needs_no_assignment(sender: str, rules: list[str]) -> None:
+    history = healed()
+    for number in range(3):
+        history.observe("group-generation", 1, "billing", {"members": {"a": None}, "leader": "a"}, generation=number)
+        history.observe("group-request", 1, "billing", {"request": number, "api": "sync", "member": sender})
+    assert violated(history) == rules
+
+
 @pytest.mark.parametrize(
     ("outside", "after_heal_us", "rules"),
     [((), 0, ["RequestAnswered"]), ((), 1, []), ((3,), 0, ["RequestAnswered"]), ((1,), 0, [])],
