@@ -1,11 +1,11 @@
 """Requests as bytes and responses as data, by kio's own codec, which shares no code with the server's."""
 
 import dataclasses
-import gzip
 import struct
 import types
 import typing
 import uuid
+import zlib
 from datetime import datetime, timedelta
 from io import BytesIO
 from typing import Any
@@ -132,5 +132,5 @@ def batch(
         time_ms + count - 1 if max_time_ms is None else max_time_ms,
         *producer,
         count,
-    ) + (gzip.compress(data, mtime=0) if is_gzip else data)
+    ) + (zlib.compress(data, 9, wbits=31) if is_gzip else data)  # the header of `gzip.compress` varies with Python
     return struct.pack(">qiibI", base_offset, len(checked) + 9, -1, magic, crc32c(checked)) + checked

@@ -52,7 +52,7 @@ def test_a_valid_run_says_what_was_checked_and_what_was_not(lines):
     assert re.search(
         r"checked [1-9]\d* records, \d+ offset commits?, \d+ transactions \([1-9]\d* committed, \d+ ab", out
     )
-    assert "not modelled (accepted, without effect): cleanup.policy" in out.partition(" checked ")[0]
+    assert re.search(r"not modelled \(accepted, without effect\): cleanup.policy .*checked \d+ records", out)
     lines(0, 10, "replay")
 
 
