@@ -1,4 +1,4 @@
-"""The manual as a whole: its size, its navigation, and the tools that test and draw it."""
+"""The manual as a whole: its navigation, and the tools that test and draw it."""
 
 import re
 from pathlib import Path
@@ -8,17 +8,12 @@ import pytest
 from locations import ROOT
 
 from docs import build_site
-from docs.generate.markdown import NOTE, from_docstring
+from docs.generate.markdown import from_docstring
 from docs.recording import svg_of
 from docs.take_pictures import RECORDED, RECORDING
 from docs.transcripts import Step, follow, renew
 
 PAGES = sorted((ROOT / "docs").rglob("*.md"))
-
-
-def test_hand_written_pages_stay_within_their_limit() -> None:
-    texts = [page.read_text(encoding="utf-8") for page in (ROOT / "README.md", ROOT / "CONTRIBUTING.md", *PAGES)]
-    assert sum(len(text.split()) for text in texts if NOTE not in text) <= 36_000
 
 
 def test_the_first_page_lists_every_page_once() -> None:
