@@ -97,12 +97,13 @@ def _read(path: Path, model: str) -> list[Operation]:
     return list(models.MODELS[model].read(pair(read_operations(path), str(path))))
 
 
-def porcupine_data(checkout: Path) -> list[Case]:
-    """Return a case for each data file of a Porcupine checkout, with the model that Porcupine's tests use.
+def porcupine_data(folder: Path) -> list[Case]:
+    """Return a case for each of Porcupine's histories, with the model that its tests use.
 
-    The empty file etcd_095.log is skipped, as in Porcupine's tests.
+    folder: `test_data`, or the one above it. The empty file etcd_095.log is skipped, as in Porcupine's tests.
     """
-    jepsen, kv = checkout / "test_data" / "jepsen", checkout / "test_data" / "kv"
+    data = folder / "test_data" if (folder / "test_data").is_dir() else folder
+    jepsen, kv = data / "jepsen", data / "kv"
     found = [
         Case(path.stem, partial(_read, path, "etcd"), models.make_model("etcd"), "etcd", is_file=True)
         for path in sorted(jepsen.glob("*.log"))

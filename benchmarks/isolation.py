@@ -1,11 +1,10 @@
 """Measures `fencepost check` on register transactions, and optionally compares the weak levels with AWDIT.
 
-    python -m benchmarks.isolation [--awdit CHECKOUT] [--weak 100000] [--exact 10000]
+    python -m benchmarks.isolation [--awdit EXECUTABLE] [--weak 100000] [--exact 10000]
 
 Each check is a process of its own that reads a file. The figures are its CPU time and its peak memory, the smallest of
-three runs. Transactions have 6 steps on 1,000 keys, in 20 sessions. AWDIT is built with the local Rust toolchain from a
-checkout of https://github.com/lassemoldrup/AWDIT, with its submodules. It reads Plume's format. The last column is
-Fencepost's time divided by AWDIT's.
+three runs. Transactions have 6 steps on 1,000 keys, in 20 sessions. AWDIT (https://github.com/lassemoldrup/AWDIT) reads
+Plume's format. The last column is Fencepost's time divided by AWDIT's.
 """
 
 import argparse
@@ -32,6 +31,7 @@ _WEAK = {
     "strong-session-causal": "causal",
 }
 _RUNS = 3
+_FAILED = "failed"
 _VERDICT = re.compile(r"^(VALID|INVALID|UNKNOWN|Consistent|Inconsistent)", re.MULTILINE)
 
 
@@ -56,22 +56,15 @@ def measure(command: list[str]) -> Measured:
             verdict = _VERDICT.search(process.stdout.read())
             usage = os.wait4(process.pid, 0)[2]
         peak_bytes = usage.ru_maxrss * (1 if sys.platform == "darwin" else 1024)
-        found.append(Measured(usage.ru_utime + usage.ru_stime, peak_bytes, verdict[0] if verdict else "failed"))
+        found.append(Measured(usage.ru_utime + usage.ru_stime, peak_bytes, verdict[0] if verdict else _FAILED))
     return min(found)
 
 
-def build_awdit(checkout: Path, folder: Path) -> Path:
-    """Compile AWDIT into the folder. Raises SystemExit if Rust or the checkout is missing, or the build fails."""
-    cargo, manifest = shutil.which("cargo"), checkout / "Cargo.toml"
-    if cargo is None:
-        sys.exit("--awdit: there is no cargo on this machine; leave the option out")
-    if not manifest.is_file() or '"awdit"' not in manifest.read_text(encoding="utf-8"):
-        sys.exit(f"--awdit {checkout}: this is not a checkout of AWDIT (it has no Cargo.toml of that package)")
-    target = Path(os.environ.get("CARGO_TARGET_DIR", folder))
-    build = [cargo, "build", "--quiet", "--release", "--manifest-path", str(manifest), "--target-dir", str(target)]
-    if subprocess.run(build, check=False).returncode:
-        sys.exit(f"--awdit {checkout}: the build failed; it needs `git submodule update --init` and Rust 1.85")
-    return target / "release" / "awdit"
+def _awdit(given: str) -> Path:
+    found = shutil.which(given)
+    if found is None:
+        sys.exit(f"--awdit {given}: this is not an executable file; give the path of the program `awdit`")
+    return Path(found).absolute()
 
 
 def _plume(calls: list[Call]) -> str:
@@ -124,6 +117,8 @@ def _weak_levels(transactions: int, awdit: Path | None, folder: Path) -> None:
     files = _files(Workload(transactions, snapshots=True), folder)
     for level, theirs in _WEAK.items():
         peer = awdit and measure([str(awdit), "check", "-i", theirs, str(files["Plume"])])
+        if peer and peer.verdict == _FAILED:
+            sys.exit(f"--awdit {awdit}: `check -i {theirs}` printed no verdict; give the path of AWDIT 0.2")
         for name, path in files.items():
             ours = measure(_check(path, level))
             beside = f" AWDIT {peer.words()} {ours.cpu_s / peer.cpu_s:5.1f}" if peer else ""
@@ -139,15 +134,14 @@ def _exact_levels(transactions: int, folder: Path) -> None:
 def main(arguments: list[str] | None = None) -> None:
     """Print a line for each level and format."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.isolation", description=__doc__.splitlines()[0])
-    parser.add_argument("--awdit", type=Path, metavar="CHECKOUT", help="compare with this checkout of AWDIT")
+    parser.add_argument("--awdit", type=_awdit, metavar="EXECUTABLE", help="compare with the AWDIT at this path")
     parser.add_argument("--weak", type=int, default=100_000, metavar="N", help="transactions for the weak levels")
     parser.add_argument("--exact", type=int, default=10_000, metavar="N", help="transactions for the exact levels")
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        awdit = build_awdit(options.awdit, folder) if options.awdit else None
         if options.weak > 0:
-            _weak_levels(options.weak, awdit, folder)
+            _weak_levels(options.weak, options.awdit, folder)
         if options.exact > 0:
             _exact_levels(options.exact, folder)
 

@@ -1,13 +1,13 @@
 """Measures the CPU time and peak memory of linearizability checks, and optionally compares them with Porcupine.
 
-    python -m benchmarks.linearizability [--porcupine CHECKOUT] [--no-pure] [--timeout 60] [NAME ...]
+    python -m benchmarks.linearizability [NAME ...] [--porcupine [FOLDER]] [--no-pure] [--timeout 60]
 
 A time is the mean CPU time, over all threads, from a list of operations to a verdict. Each engine runs in its own
 process. Its memory is the growth of that process's peak during the check.
 
-Porcupine is built with the local Go toolchain from a checkout of https://github.com/anishathalye/porcupine. It checks
-the same operations, with the models in benchmarks/porcupine/main.go. Its memory is the peak of the whole process.
-Porcupine's own data files are then checked too. The last column is Porcupine's time divided by the first engine's.
+`--porcupine` needs Go. Our driver in benchmarks/porcupine checks the same operations, with the release of Porcupine
+that its go.mod pins. Its memory is the peak of the whole process. The last column is Porcupine's time divided by the
+first engine's. FOLDER adds Porcupine's own histories: it is their folder `test_data`, or the one above.
 """
 
 import argparse
@@ -29,7 +29,7 @@ from benchmarks.cases import CASES, Case, porcupine_data
 from fencepost.checkers.linearizability import Operation, compiled, linearizable
 from fencepost.harness.runtime.budget import WallBudget
 
-_PORCUPINE = Path(__file__).parent / "porcupine" / "main.go"
+_DRIVER = Path(__file__).parent / "porcupine"
 #: A check is repeated for about this long. Small files get less time.
 _REPEAT_S = 1.0
 _REPEAT_FILE_S = 0.1
@@ -53,17 +53,22 @@ def _peak_bytes() -> int:
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024
 
 
-def _cases(checkout: Path | None) -> list[Case]:
-    return CASES + ([] if checkout is None else porcupine_data(checkout))
+def _cases(histories: Path | None) -> list[Case]:
+    if histories is None:
+        return CASES
+    found = porcupine_data(histories)
+    if not found:
+        sys.exit(f"--porcupine {histories}: found no jepsen/*.log or kv/*.txt; give Porcupine's folder test_data")
+    return CASES + found
 
 
 def _repeat_s(case: Case) -> float:
     return _REPEAT_FILE_S if case.is_file else _REPEAT_S
 
 
-def _measure(checkout: Path | None, place: int, engine: Any, timeout_s: float) -> Measured:
+def _measure(histories: Path | None, place: int, engine: Any, timeout_s: float) -> Measured:
     """Check a case repeatedly and return the mean time. This runs in a worker process."""
-    case = _cases(checkout)[place]
+    case = _cases(histories)[place]
     operations = case.make()
     gc.collect()
     gc.freeze()
@@ -80,20 +85,15 @@ def _process() -> ProcessPoolExecutor:
     return ProcessPoolExecutor(1, mp_context=multiprocessing.get_context("spawn"))
 
 
-def build_porcupine(checkout: Path, folder: Path) -> Path:
-    """Compile Porcupine with our models. Raises SystemExit if Go or the checkout is missing."""
+def build_driver(folder: Path) -> Path:
+    """Compile our driver for Porcupine into the folder. Raises SystemExit if Go is missing or the build fails."""
     go = shutil.which("go") or shutil.which("go", path="/usr/local/go/bin")
     if go is None:
         sys.exit("--porcupine: there is no go on this machine; leave the option out")
-    if not (checkout / "porcupine.go").exists():
-        sys.exit(f"--porcupine {checkout}: this is not a checkout of Porcupine (it has no porcupine.go)")
-    shutil.copy(_PORCUPINE, folder)
-    (folder / "go.mod").write_text(
-        "module bench\n\ngo 1.16\n\nrequire github.com/anishathalye/porcupine v0.0.0\n\n"
-        f"replace github.com/anishathalye/porcupine => {checkout.resolve()}\n"
-    )
-    subprocess.run([go, "build", "-o", "porcupine", "."], cwd=folder, check=True)
-    return folder / "porcupine"
+    binary = folder / "porcupine"
+    if subprocess.run([go, "build", "-buildvcs=false", "-o", binary], cwd=_DRIVER, check=False).returncode:
+        sys.exit(f"--porcupine: Go could not build {_DRIVER}; the first build must be able to download a module")
+    return binary
 
 
 def measure_porcupine(binary: Path, case: Case, timeout_s: float) -> Measured:
@@ -112,7 +112,8 @@ def measure_porcupine(binary: Path, case: Case, timeout_s: float) -> Measured:
     with contextlib.suppress(BrokenPipeError):
         process.stdin.write(text)
         process.stdin.close()
-    answer = process.stdout.read().split()
+    with process.stdout:
+        answer = process.stdout.read().split()
     _, process.returncode, usage = os.wait4(process.pid, 0)
     peak_bytes = usage.ru_maxrss * 1024
     if len(answer) != 2:
@@ -153,25 +154,34 @@ def main(arguments: list[str] | None = None) -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.linearizability")
     parser.add_argument("names", nargs="*", metavar="NAME", help="only histories with one of these in their names")
-    parser.add_argument("--porcupine", type=Path, metavar="CHECKOUT", help="compare with this checkout of Porcupine")
+    parser.add_argument(
+        "--porcupine",
+        type=Path,
+        nargs="?",
+        const=True,
+        metavar="FOLDER",
+        help="compare with Porcupine; FOLDER adds its own histories",
+    )
     parser.add_argument("--no-pure", action="store_true", help="skip the pure Python engine")
     parser.add_argument(
         "--timeout", type=float, default=60.0, metavar="SECONDS", help="time limit for each check (default: 60)"
     )
     options = parser.parse_args(arguments)
+    histories = options.porcupine if isinstance(options.porcupine, Path) else None
+    cases = _cases(histories)
     engines = [name for name, is_in in (("compiled", compiled.is_available()), ("pure", not options.no_pure)) if is_in]
     with tempfile.TemporaryDirectory() as folder, _process() as for_files:
-        binary = build_porcupine(options.porcupine, Path(folder)) if options.porcupine else None
+        binary = build_driver(Path(folder)) if options.porcupine else None
         columns = engines + ["Porcupine"] * (binary is not None)
         print(f"{'history':42}" + "".join(f"{name:>33}" for name in columns) + "     ratio" * (binary is not None))
-        for place, case in enumerate(_cases(options.porcupine)):
+        for place, case in enumerate(cases):
             if options.names and not any(name in case.name for name in options.names):
                 continue
             found = []
             for engine in engines:
                 with contextlib.nullcontext(for_files) if case.is_file else _process() as process:
                     found.append(
-                        process.submit(_measure, options.porcupine, place, engine, options.timeout).result()
+                        process.submit(_measure, histories, place, engine, options.timeout).result()
                         if engine in case.engines
                         else Measured(None, 0, "-")
                     )
