@@ -24,7 +24,7 @@ help:
 	@echo "make docs       write the generated pages of docs/reference"
 	@echo "make site       build the manual as a site in build/site, and check its links"
 	@echo "make pictures   draw the manual's terminal recording and screenshots again (needs Chromium)"
-	@echo "make lock       update the locked dependencies in requirements/"
+	@echo "make lock       lock new dependencies in requirements/ and keep the others; UPGRADE=1 renews all"
 	@echo "make clean      remove $(VENV) and all generated output"
 
 campaign: $(VENV)/.installed
@@ -91,9 +91,10 @@ pictures: $(VENV)/.installed-dev
 clean:
 	rm -rf $(VENV) build dist store .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 
-# The locked dependencies, with their hashes. Only `make lock` changes them.
-LOCK = $(BIN)/uv pip compile --quiet --upgrade --universal --python-version 3.11 --fork-strategy fewest --generate-hashes \
-  --custom-compile-command "make lock" pyproject.toml
+# The locked dependencies, with their hashes. Only `make lock` changes them. Without --upgrade, uv keeps each locked
+# release that still fits.
+LOCK = $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --fork-strategy fewest --generate-hashes \
+  $(if $(filter-out 0,$(UPGRADE)),--upgrade) --custom-compile-command "make lock" pyproject.toml
 BUILD_TOOLS = $(BIN)/python -c \
   'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"], sep="\n")'
 
