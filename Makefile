@@ -5,13 +5,15 @@ SEEDS ?= 24
 SEQUENCES ?= 500
 SOAK_SEEDS ?= 12
 SOAK_EXAMPLES ?= 300
+PARALLEL_PYTEST = $(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope-reorder -q -rfEs
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help campaign test test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs site pictures lock clean
+.PHONY: help campaign quick test test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs site pictures lock clean
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds, under a minute)"
+	@echo "make quick      run the linters and a few tests of each main path (under a minute); TESTS=PATH adds more"
 	@echo "make test       run the linters and the tests, with one short run each of real Kafka and ZooKeeper"
 	@echo "make test-latest  run all tests with the newest dependencies, then with the oldest allowed"
 	@echo "make conformance  compare the model with real Kafka, and run each other kind of test that needs a JVM"
@@ -30,8 +32,13 @@ help:
 campaign: $(VENV)/.installed
 	$(BIN)/fencepost campaign --mode kraft --seeds $(SEEDS)
 
+# TESTS run by themselves, so that it is an error if they select nothing.
+quick: lint
+	$(if $(TESTS),$(PARALLEL_PYTEST) $(TESTS))
+	grep -v '^#' tests/quick.txt | xargs $(PARALLEL_PYTEST)
+
 test: lint site
-	$(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope-reorder -q -rs
+	$(PARALLEL_PYTEST)
 
 conformance: $(VENV)/.installed-dev
 	$(BIN)/python -m pytest -q -rs -m conformance
