@@ -17,7 +17,7 @@ from fencepost.checkers.linearizability import Model, Operation, models
 from fencepost.histories.formats import read_operations
 from fencepost.histories.pairing import pair
 
-_REGISTER = models.Register("etcd", 0, cas=True, nil_reads="literal")
+_REGISTER = models.Register("etcd", 0, cas=True)
 
 
 class Case(NamedTuple):

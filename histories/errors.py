@@ -30,5 +30,9 @@ class HistoryError(InputError):
     """A stored history cannot be read. The message names the file and the line."""
 
 
+class LineError(HistoryError):
+    """A line of a history cannot be used. The message begins with its number; the caller knows the file's name."""
+
+
 class StoreError(FencepostError):
     """The store cannot be written or read, for example because the disk is full or a permission is missing."""

@@ -11,7 +11,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from fencepost.checkers.core.decision import Evidence
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import HistoryError, LineError
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.pairing import Call
 from fencepost.histories.suggestions import function_advice
 
@@ -30,6 +32,7 @@ class Functions:
     spellings: each function's name -> its other common names.
     harmless: functions that neither change nor observe what the model checks.
     parts: the model's micro-operations. An operation of any name that holds only these is read as a `txn`.
+    negative_answers: the negative answers that the model understands, if there are any.
     """
 
     def __init__(
@@ -38,7 +41,9 @@ class Functions:
         spellings: Mapping[str, Sequence[str]],
         harmless: Sequence[str] = (),
         parts: "Functions | None" = None,
+        negative_answers: NegativeAnswers | None = None,
     ) -> None:
+        self.negative_answers = negative_answers
         self._subject = subject
         self._spellings = spellings
         self._own = list(spellings)
@@ -52,9 +57,13 @@ class Functions:
             return None
         return self._names.get(spelling) or self._names.get(_normalized(spelling))
 
-    def read(self, calls: Iterable[Call], evidence: Evidence) -> list[Call]:
+    def read(
+        self, calls: Iterable[Call], evidence: Evidence, initial: Any = None, negative_answers: str | None = None
+    ) -> list[Call]:
         """Return the calls with the model's function names. Harmless calls are counted in `evidence` and dropped.
 
+        A read that failed because it found nothing becomes an answer.
+        initial, negative_answers: the user's options (see `ReadContext`).
         Raises HistoryError for any other function.
         """
         kept = []
@@ -65,7 +74,11 @@ class Functions:
             elif _normalized(call.f) in self._harmless:
                 evidence.leave_out(f"{_normalized(call.f)} operations")
             else:
-                raise HistoryError(f"line {call.line}: {self.refusal(call.f)}")
+                raise LineError(f"line {call.line}: {self.refusal(call.f)}")
+        if self.negative_answers is not None:
+            reading = ReadContext(initial=initial, negative_answers=negative_answers)
+            kept = self.negative_answers.read(kept, reading)
+            evidence.gap(*reading.gaps)
         return kept
 
     def refusal(self, spelling: str, noun: str = "operation") -> str:
@@ -104,4 +117,4 @@ def _normalized(spelling: str) -> str:
 
 def wrong_shape(call: Call, expected: str, value: Any) -> HistoryError:
     """Return the error for a value of the wrong shape. `expected` follows "should", as in "give a list"."""
-    return HistoryError(f"line {call.line}: {call.f} should {expected}, but its value is {value!r:.60}")
+    return LineError(f"line {call.line}: {call.f} should {expected}, but its value is {value!r:.60}")

@@ -20,16 +20,17 @@ class ModelAlias(NamedTuple):
 
 
 _SAME = "the same"
+_SAME_WITH_OPTION = "the same with `--option negative_answers=ignore`"
 _STRICTER_SET = "also reports duplicates, and elements that were never added or whose add failed"
 
 MODEL_ALIASES = (
-    ModelAlias("Knossos", "register", "register", _SAME),
-    ModelAlias("Knossos, elle-cli", "cas-register", "cas-register", _SAME),
+    ModelAlias("Knossos", "register", "register", _SAME_WITH_OPTION),
+    ModelAlias("Knossos, elle-cli", "cas-register", "cas-register", _SAME_WITH_OPTION),
     ModelAlias("Knossos, elle-cli", "mutex", "mutex", _SAME),
-    ModelAlias("Knossos", "multi-register", "multi-register", _SAME),
+    ModelAlias("Knossos", "multi-register", "multi-register", _SAME_WITH_OPTION),
     ModelAlias("Knossos", "set", "set", "also checks removals and lookups of single elements"),
-    ModelAlias("Knossos", "unordered-queue", "unordered-queue", _SAME),
-    ModelAlias("Knossos", "fifo-queue", "fifo-queue", _SAME),
+    ModelAlias("Knossos", "unordered-queue", "unordered-queue", _SAME_WITH_OPTION),
+    ModelAlias("Knossos", "fifo-queue", "fifo-queue", _SAME_WITH_OPTION),
     ModelAlias("Knossos", "noop", "", "accepts everything"),
     ModelAlias("Elle, elle-cli", "list-append", "list-append", "`--timeout` replaces `cycle-search-timeout`"),
     ModelAlias("Elle, elle-cli", "rw-register", "rw-register", "assumes the options that the isolation levels imply"),
@@ -55,7 +56,7 @@ MODEL_ALIASES = (
     ModelAlias("elle-cli", "sequential", "subkeys", "`--model sequential` is sequential consistency of registers"),
     ModelAlias("Jepsen", "causal", "register", "with `--initial 0`; one process per key must read its own writes"),
     ModelAlias("Jepsen", "adya-g2", "g2", "jepsen.tests.adya"),
-    ModelAlias("Maelstrom", "lin-kv", "cas-register", "reads keys from the values"),
+    ModelAlias("Maelstrom", "lin-kv", "cas-register", "reads keys from the values; also checks the errors 20 and 22"),
     ModelAlias("Maelstrom", "broadcast", "set-full", "allows duplicates; also reports unsent and failed messages"),
     ModelAlias("Maelstrom", "g-set", "set-full", _STRICTER_SET),
     ModelAlias("Maelstrom", "g-counter", "pn-counter", "unknown if no final read returned"),

@@ -82,7 +82,8 @@ def linearizable(
         require_evidence = isinstance(given, Recorded)
     if require_evidence and not findings.deaths and not findings.undecided:
         evidence = evidence_of(given, model, given.failed if isinstance(given, Recorded) else ())
-        findings.untested = "".join(evidence.gaps)
+        evidence.gap(*(given.gaps if isinstance(given, Recorded) else ()))
+        findings.untested = "\n".join(evidence.gaps)
     return Analysis(decide(bool(findings.deaths), evidence), len(given), findings)
 
 

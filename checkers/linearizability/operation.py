@@ -57,11 +57,13 @@ class Recorded(list[Operation]):
     """The operations that a model read from a history. `linearizable` calls them valid only if they test something.
 
     failed: the function name of each call that failed, and is therefore not in the list.
+    gaps: why the operations cannot prove the history valid, such as an answer that is in doubt.
     """
 
     def __init__(self) -> None:
         super().__init__()
         self.failed: list[str] = []
+        self.gaps: list[str] = []
 
 
 #: The `ret` of a crashed operation in a column of 64-bit integers, which cannot hold None.

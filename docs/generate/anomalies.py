@@ -32,7 +32,8 @@ Neither kind of edge starts at an indeterminate operation.
 
 **Function names** are case-insensitive, and `_` equals `-`. Aliases are in parentheses below. `read` is also
 {quoted(READS)}; `txn` is also {quoted(TRANSACTIONS)}. {quoted(HARMLESS)} are counted and skipped.
-Other names are rejected. A read of nil is an empty collection, or 0 for a counter."""
+Other names are rejected. A read of nil is an empty collection, or 0 for a counter. For registers, sets, counters and
+the bank, "not found" is [an answer](formats.md#negative-answers) too."""
 
 #: Text that follows a model's description.
 _NOTES = {

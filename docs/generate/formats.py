@@ -20,6 +20,7 @@ _SECTIONS = {
     "Times that are not used": ("interpretation.order_fields",),
     "Order of events": ("pairing", "interpretation.invocations"),
     "Completions": ("interpretation.completions",),
+    "Negative answers": ("interpretation.negative_answers",),
     "Other names": ("foreign.names",),
     "Fields that are not read": ("interpretation.unread_fields",),
     "Converted histories": ("formats.in_order", "formats.json_keywords"),

@@ -9,22 +9,20 @@ _DETAILS = {
     "etcd": "A failure with another error, such as a timeout, proves nothing.",
     "versioned-register": (
         "Functions: read, sync-read, write, cas. Each change adds one to the version. `version` and `expected_version` "
-        "are fields; -1 matches any version. A missing version or value is not checked. By default the first read "
-        "defines the value of version 0."
+        "are fields; -1 matches any version. A read without a version and a value found nothing. By default the "
+        "first read defines the value of version 0."
     ),
     "kv": "An absent key reads as nil or the empty string.",
     "versioned-kv": (
         "`version` is a field of a put's invocation and a get's completion. An absent key has version 0; each put adds "
-        "one. `ErrVersion` and `ErrNoKey` prove another version; `ErrMaybe` is indeterminate."
+        "one. `ErrVersion` proves another version, and `ErrNoKey` version 0; `ErrMaybe` is indeterminate."
     ),
     "etcd-requests": (
         "All keys form one object, which starts at revision 1. A failed request may have taken effect. For a range at "
         "an old revision, only the current revision is checked. The rules are those of etcd's "
         "`tests/robustness/model/deterministic.go`."
     ),
-    "multi-register": (
-        "A `txn` is a list of `[read|write, register, value]` steps, applied in order. A read of nil matches anything."
-    ),
+    "multi-register": "A `txn` is a list of `[read|write, register, value]` steps, applied in order.",
     "reentrant-lock": "The owner is the value, or else the process.",
     "semaphore": "Any client may release, but never more permits than are held.",
     "counter": "add-and-get returns the value after; get-and-add the value before.",
@@ -59,7 +57,8 @@ def render() -> str:
         "`fencepost check FILE --model NAME` checks that a history is linearizable with respect to one of these "
         "objects. Each key is checked separately. [Anomalies](anomalies.md) lists the other models, and you can "
         "[write your own](../how-to/own-model.md).",
-        "A failed operation is dropped, unless the model uses it as evidence. Objects start empty (nil, 0, or one "
+        'A failed operation is dropped, unless the model uses it as evidence. Nil and "not found" are '
+        "[answers](formats.md#negative-answers). Objects start empty (nil, 0, or one "
         "permit), unless `--initial` gives other content as JSON: by default their value, or a list of their elements.",
         "\n".join(map(_model_item, MODELS.values())),
         "## Names of other tools",

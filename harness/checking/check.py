@@ -6,8 +6,9 @@ A model is either an object (for linearizability) or a workload with known anoma
 import gc
 import os
 import re
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, fields, replace
 from decimal import Decimal
 from functools import partial
@@ -24,17 +25,25 @@ from fencepost.checkers.linearizability.counterexample import Counterexample, Fr
 from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.models import MODELS, make_model
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.harness.checking.models import anomaly_models, fields_read, model_name, needs_real_time
+from fencepost.harness.checking.models import (
+    anomaly_models,
+    fields_read,
+    model_name,
+    needs_real_time,
+    negative_answers_of,
+)
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.histories.errors import FencepostError, HistoryError, InputError
+from fencepost.histories.errors import FencepostError, HistoryError, InputError, LineError
 from fencepost.histories.escaping import printable
-from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS, ReadContext
 from fencepost.histories.foreign.names import NameMapping
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.time_values import NUMBER, WrittenTime
 from fencepost.histories.formats import read_operations
 from fencepost.histories.formats.interval_times import DOUBTFUL_UNITS
 from fencepost.histories.interpretation.invocations import NO_REAL_TIME, with_invocations
+from fencepost.histories.interpretation.negative_answers import NO_WRITE_SEEN
+from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
 from fencepost.histories.interpretation.order_fields import MISSING_TIMES, account_for_order
 from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.pairing import FAIL, Call, Clock, has_only_session_order, pair
@@ -45,6 +54,10 @@ _FRACTIONAL_STALENESS = re.compile(r"\s*staleness\s*=\s*([0-9]{0,20}\.[0-9]{1,20
 _NO_TIMES = (
     "this format has no times, so real-time order was not checked; choose a level without it, such as "
     "--option consistency_models=strong-session-serializable"
+)
+_ONLY_NEGATIVE_ANSWERS = (
+    'the violation rests on negative answers, such as nil or "not found"; if the client also records these when it has '
+    f"no answer, add --option {ANSWERS_OPTION}={IGNORE_ANSWERS} (Knossos's meaning)"
 )
 
 
@@ -59,7 +72,7 @@ class CheckRequest:
     initial: the object's initial value as plain data, or None for the model's default.
     only: the functions to keep; empty for all.
     engine: the search engine (see `linearizable`).
-    options: "name=value" for each option of an anomaly model (see `AnomalyModel`).
+    options: "name=value" for `negative_answers`, and for each option of an anomaly model (see `AnomalyModel`).
     explain: put the full counterexample into the report's `words`.
     names: the `--field` and `--function` options.
     """
@@ -114,9 +127,12 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
     Raises InputError or HistoryError if the request or the history cannot be used.
     """
     request = replace(request, model=model_name(request.model))
+    request, negative_answers = _without_answers_option(request)
     options = _check_options(request)
     watched = _ReportingBudget(budget, watch)
-    reading = ReadContext(request.names, lambda: watched.spend(0), initial=request.initial)
+    reading = ReadContext(
+        request.names, lambda: watched.spend(0), initial=request.initial, negative_answers=negative_answers
+    )
     outcome = _PartialReport(
         {
             "model": request.model,
@@ -140,7 +156,7 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
             raise HistoryError(
                 f"{request.name}: this format does not fit the model {request.model}; use --model {reading.usual_model}"
             ) from None
-        raise HistoryError(f"{request.name} {error}" if str(error).startswith("line ") else str(error)) from None
+        raise HistoryError(f"{request.name} {error}" if isinstance(error, LineError) else str(error)) from None
     except Exception as error:
         if isinstance(error, FencepostError) or os.environ.get("FENCEPOST_TRACEBACK"):
             raise
@@ -195,10 +211,54 @@ def _check(
         calls = _calls(request, options, reading, watch)
     outcome.data["operations"], outcome.is_read = len(calls), True
     watch.begin("searching", "configurations")
+    _check_calls(request, calls, options, reading, budget, outcome)
+    if outcome.violated and reading.has_negative_answers:
+        reading.gaps[:] = [gap for gap in reading.gaps if gap != NO_WRITE_SEEN]
+        # The violation stands even if the second check cannot finish.
+        with suppress(Exhausted, MemoryError):
+            if _passes_without_negative_answers(request, calls, options, reading, budget):
+                reading.note(_ONLY_NEGATIVE_ANSWERS)
+
+
+def _check_calls(
+    request: CheckRequest,
+    calls: list[Call],
+    options: dict[str, Any],
+    reading: ReadContext,
+    budget: Budget,
+    outcome: _PartialReport,
+) -> None:
     if request.model in MODELS:
         _linearizability(request, calls, reading, budget, outcome)
     else:
         _anomalies(request, calls, options, reading, budget, outcome)
+
+
+def _passes_without_negative_answers(
+    request: CheckRequest, calls: list[Call], options: dict[str, Any], reading: ReadContext, budget: Budget
+) -> bool:
+    """Check again as with `negative_answers=ignore`. Raises Exhausted if the budget runs out."""
+    ignoring = replace(reading, notes=[], left_out=Counter(), gaps=[], negative_answers=IGNORE_ANSWERS)
+    outcome = _PartialReport({})
+    _check_calls(request, calls, options, ignoring, budget, outcome)
+    budget.spend(0)
+    return not outcome.violated and not outcome.data.get("undecided")
+
+
+def _without_answers_option(request: CheckRequest) -> tuple[CheckRequest, str | None]:
+    """Return the request without the option `negative_answers`, and its value. It applies to reading the history."""
+    others, chosen = [], None
+    for text in request.options:
+        name, _, value = text.partition("=")
+        if name.strip().replace("-", "_") != ANSWERS_OPTION:
+            others.append(text)
+        elif negative_answers_of(request.model) is None:
+            raise InputError(f"--option {text}: {request.model} does not have this option; remove it")
+        elif (chosen := value.strip().lower()) not in (CHECK_ANSWERS, IGNORE_ANSWERS):
+            raise InputError(
+                f"--option {text}: must be {ANSWERS_OPTION}={CHECK_ANSWERS} or {ANSWERS_OPTION}={IGNORE_ANSWERS}"
+            )
+    return replace(request, options=tuple(others)), chosen
 
 
 def _check_options(request: CheckRequest) -> dict[str, Any]:
@@ -223,7 +283,8 @@ def _check_options(request: CheckRequest) -> dict[str, Any]:
             options.setdefault("implied_keys", True)
         return options
     if request.options:
-        raise InputError(f"--option {request.options[0]}: {request.model} has no options")
+        has = "no options" if negative_answers_of(request.model) is None else f"only the option {ANSWERS_OPTION}"
+        raise InputError(f"--option {request.options[0]}: {request.model} has {has}")
     make_model(request.model, request.initial, request.per_key is False)
     return {}
 
@@ -283,11 +344,6 @@ def _linearizability(
     with _gc_disabled():
         operations = MODELS[request.model].read.read(calls, reading, request.per_key)
     outcome.evidence = evidence_of(operations, model, operations.failed)
-    if reading.has_not_found_read and request.model in ("register", "cas-register") and _nil_after_write(operations):
-        outcome.evidence.gap(
-            f"a read found nothing after a write had returned, but in {request.model} a read of nil "
-            "matches any value; use --model etcd, where nil is a value"
-        )
     analysis = linearizable(
         operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False
     )
@@ -306,18 +362,6 @@ def _linearizability(
         "operations": len(calls),
         "judged": analysis.operations,
     }
-
-
-def _nil_after_write(operations: Sequence[Operation]) -> bool:
-    """Return whether a read of nil was called after a write of a value to the same key had returned."""
-    written: dict[object, int] = {}
-    for one in operations:
-        if one.f == "write" and one.ret is not None and one.argument is not None:
-            written[one.key] = min(one.ret, written.get(one.key, one.ret))
-    return any(
-        one.f == "read" and one.ret is not None and one.result is None and written.get(one.key, one.call) < one.call
-        for one in operations
-    )
 
 
 def _written_time(clock: Clock, reading: ReadContext, moment: int) -> int:
@@ -351,10 +395,14 @@ def _anomalies(
         calls[:] = interpret_calls(calls, reading, request.per_key, fields_read(request.model, options))
         if "staleness" in options:  # given in the file's unit
             options = {**options, "staleness": int(options["staleness"] * (reading.time_scale or 1))}
-        report = anomaly_models()[request.model].analyse(calls, **options, budget=budget)
+        model, answered = anomaly_models()[request.model], calls
+        if model.functions is not None and model.functions.negative_answers is not None:
+            answered = model.functions.negative_answers.read(calls, reading, model.functions.name)
+            if model.functions.negative_answers.is_register:
+                options = {**options, ANSWERS_OPTION: reading.negative_answers}
+        report = model.analyse(answered, **options, budget=budget)
     outcome.violated, outcome.evidence = bool(report.kinds), report.evidence
-    if not any(what.startswith("failed") for what in (*report.evidence.left_out, *report.evidence.checked)):
-        reading.left_out["failed operations"] += sum(call.type == FAIL for call in calls)
+    reading.left_out["failed operations"] += sum(call.type == FAIL for call in answered)
     if not needs_real_time(request.model, options):
         about_time = (NO_REAL_TIME, MISSING_TIMES, DOUBTFUL_UNITS, _NO_TIMES)
         reading.gaps[:] = [gap for gap in reading.gaps if gap not in about_time]

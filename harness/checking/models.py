@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES, OTHER_NAMES
 from fencepost.checkers.linearizability.models import MODELS
 from fencepost.histories.errors import InputError
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.suggestions import did_you_mean
 
 if TYPE_CHECKING:
@@ -106,6 +107,14 @@ def fields_read(model: str, options: dict[str, Any]) -> tuple[str, ...]:
     if model in MODELS:
         return MODELS[model].read.fields
     return (*_FIELDS.get(model, ()), *options.get("transaction_order", ()))
+
+
+def negative_answers_of(model: str) -> NegativeAnswers | None:
+    """Return the negative answers that the model understands, or None if it has none."""
+    if model in MODELS:
+        return MODELS[model].read.negative_answers
+    functions = anomaly_models()[model].functions
+    return None if functions is None else functions.negative_answers
 
 
 def needs_real_time(model: str, options: dict[str, Any]) -> bool:

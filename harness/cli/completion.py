@@ -41,11 +41,17 @@ def contracts(context: click.Context) -> Iterable[str]:
 
 
 def contract_options(context: click.Context) -> Iterable[str]:
-    """Return the options of the chosen anomaly model."""
-    from fencepost.checkers.anomaly_models import ANOMALY_MODELS
+    """Return the options of the chosen model."""
+    from fencepost.checkers.linearizability.models import MODELS
+    from fencepost.harness.checking.models import anomaly_models, negative_answers_of
+    from fencepost.histories.interpretation.negative_answers import OPTION
 
-    model = ANOMALY_MODELS.get(str(context.params.get("model")))
-    return [f"{name}=" for name in model.options] if model else []
+    name = str(context.params.get("model"))
+    model = anomaly_models().get(name)
+    options = [*model.options] if model else []
+    if (model or name in MODELS) and negative_answers_of(name) is not None:
+        options.append(OPTION)
+    return [f"{option}=" for option in options]
 
 
 def formats(context: click.Context) -> Iterable[str]:

@@ -7,6 +7,9 @@ from typing import Any
 
 from fencepost.histories.foreign.names import NameMapping
 
+#: The values of the option `negative_answers`.
+CHECK_ANSWERS, IGNORE_ANSWERS = "check", "ignore"
+
 
 @dataclass(slots=True)
 class ReadContext:
@@ -17,7 +20,8 @@ class ReadContext:
     notes: messages for the user about how the history was interpreted.
     left_out: counts of things that were skipped because they prove nothing. The keys are plural nouns.
     gaps: reasons why the history cannot be valid, even if no violation is found.
-    has_not_found_read: a read reported "not found" by an error or a field, and got the result nil.
+    negative_answers: the user's option of that name, or None.
+    has_negative_answers: the model got an answer that `negative_answers=ignore` would leave out.
     usual_model: the model for which the format is made, if there is one.
     initial: the user's initial value, or None.
     time_field: the field that was taken as the time because of its name, or None.
@@ -31,7 +35,8 @@ class ReadContext:
     notes: list[str] = field(default_factory=list)
     left_out: Counter[str] = field(default_factory=Counter)
     gaps: list[str] = field(default_factory=list)
-    has_not_found_read: bool = False
+    negative_answers: str | None = None
+    has_negative_answers: bool = False
     usual_model: str | None = None
     initial: Any = None
     time_field: str | None = None

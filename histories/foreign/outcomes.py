@@ -4,14 +4,17 @@ import re
 from typing import Any
 
 from fencepost.histories.event import FAIL, INFO, OK
+from fencepost.histories.foreign.error_names import Meaning, meaning_of
 from fencepost.histories.foreign.names import normalize_name
 
 #: Functions that change the object and return none of its values.
 COMMANDS = frozenset(
     {"write", "put", "set", "store", "cas", "compareandset", "compareandswap", "enqueue", "push", "delete"}
 )
+#: The names of a compare-and-set.
+COMPARISONS = frozenset({"cas", "compareandset", "compareandswap"})
 #: Functions that return true or false to say whether they succeeded.
-ATTEMPTS = frozenset({"cas", "compareandset", "compareandswap", "acquire", "lock", "trylock"})
+ATTEMPTS = COMPARISONS | {"acquire", "lock", "trylock"}
 #: Functions that take no argument except a key, and return what they find.
 QUERIES = frozenset({"read", "syncread", "get", "load", "dequeue", "pop"})
 #: The functions that clients commonly call.
@@ -42,10 +45,9 @@ _SUCCESS = frozenset(
     {"ok", "success", "succeeded", "successful", "done", "ack", "acked", "stored", "committed", "true"}
 )
 _NO_ERROR = frozenset({"", "nil", "<nil>", "null", "none", "noerror", "noerr", "errnone", "errok"})
-_NOT_FOUND = re.compile(r"nokey|notfound|nosuchkey|keydoesnotexist|keyerror|^(err)?(queue)?empty$")
+#: Errors that prove a failure, beyond those of `error_names`.
 _REFUSED = re.compile(
-    r"errversion|badversion|mismatch|preconditionfailed|comparefailed|casfailed|didnotsucceed|"
-    r"notequal|nonode|nodeexists|alreadyexists|illegalgeneration|^fail(ed)?$|^rejected$"
+    r"errversion|mismatch|notfound|nonode|nodeexists|alreadyexists|illegalgeneration|^fail(ed)?$|^rejected$"
 )
 _FAILURE_WORDS = re.compile(
     r"^err|error|fail|timeout|timedout|deadline|abort|reject|refus|denied|unknown|indeterminate|"
@@ -73,12 +75,12 @@ def is_error(value: Any) -> bool:
 
 def is_not_found(error: Any) -> bool:
     """Return whether the error says that the key does not exist, or that the queue is empty."""
-    return _NOT_FOUND.search(_word(error)) is not None
+    return meaning_of(error) in (Meaning.NOT_FOUND, Meaning.EMPTY)
 
 
 def is_refusal(error: Any) -> bool:
     """Return whether the error proves that the operation had no effect."""
-    return _REFUSED.search(_word(error)) is not None or is_not_found(error)
+    return _REFUSED.search(_word(error)) is not None or meaning_of(error) is not Meaning.OTHER
 
 
 def type_of(applied: Any) -> str:

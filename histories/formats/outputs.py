@@ -21,11 +21,13 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.histories.foreign.error_names import COMPARISON_FAILED
 from fencepost.histories.foreign.names import normalize_name, spellings
 from fencepost.histories.foreign.operations import ANSWER, HistoryOp
 from fencepost.histories.foreign.outcomes import (
     ATTEMPTS,
     COMMANDS,
+    COMPARISONS,
     QUERIES,
     is_error,
     is_not_found,
@@ -80,13 +82,14 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
         return Output(INFO, None, error, fields)
     if error is not None:
         if f in QUERIES and is_not_found(error):
-            lines.reading.has_not_found_read = True
             return Output(OK, None, None, fields)
         if not is_refusal(error):
             lines.remark("operations with an error that does not prove a failure are read as indeterminate")
         return Output(FAIL if is_refusal(error) else INFO, None, error, fields)
     if f in _PREDICATES and value is None:
         return Output(OK, ok if found is None else found, None, fields)
+    if f in COMPARISONS and (swapped is False or (applied is None and (ok is False or (value is False and not ok)))):
+        return Output(FAIL, None, COMPARISON_FAILED, fields)
     if type_of(applied) != OK:
         return Output(type_of(applied), None, None, fields)
     if (is_command and value is False and ok is not True) or (f in ATTEMPTS and _is_no(ok)):
@@ -96,7 +99,6 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
             fields[ANSWER] = value
         value = None
     elif f in QUERIES and _is_no(found):
-        lines.reading.has_not_found_read = True
         value = None
     return Output(OK, value, None, fields, None if ok is None or found is not None else not _is_no(ok))
 
@@ -154,7 +156,6 @@ def _decided(
             lines.remark(
                 f"a {op.f} with Ok false is read as having found nothing; if it failed, add --field Ok=applied"
             )
-            lines.reading.has_not_found_read = True
             ops.append(op._replace(value=None))
         elif op.f in sometimes_true:
             ops.append(op._replace(type=FAIL, value=None))

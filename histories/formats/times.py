@@ -15,7 +15,7 @@ from decimal import Decimal
 from itertools import chain, islice
 from typing import Any
 
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.event import INVOKE
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
@@ -139,16 +139,16 @@ def _scaled(ops: Iterator[HistoryOp], scale: int, notation: str | None, first: D
             yield op
             continue
         if notation != NUMBER and type(op.time) is int:
-            raise HistoryError(
+            raise LineError(
                 f"line {op.line}: the time {op.time} is a number, but another one is {notation}; write "
                 "all times in one way"
             )
         if notation == TIME_OF_DAY and abs(op.time - first) > _HALF_A_DAY_S:
-            raise HistoryError(
+            raise LineError(
                 f"line {op.line}: the times of day are more than 12 hours apart, so midnight may lie "
                 "between them; write each time with its date"
             )
         time = round(op.time * scale)
         if not FIRST_TIME <= time <= LAST_TIME:
-            raise HistoryError(f"line {op.line}: the time {op.time}, multiplied by {scale:,}, is {_BEYOND}")
+            raise LineError(f"line {op.line}: the time {op.time}, multiplied by {scale:,}, is {_BEYOND}")
         yield op._replace(time=time)

@@ -8,8 +8,9 @@ is read as `fail`. A completion with a different value, key or list of micro-ope
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.error_names import COMPARISON_FAILED
 from fencepost.histories.foreign.names import normalize_name, synonyms
 from fencepost.histories.foreign.outcomes import ATTEMPTS, is_success, suggests_failure
 from fencepost.histories.pairing import FAIL, OK, Call
@@ -57,9 +58,9 @@ def _command(call: Call, f: str, repeats: bool, reading: ReadContext) -> Call:
         if result or f in ("add", "remove") or (argument is None and f not in _BARE):
             return call
         reading.note(f"a {call.f} that returned false is read as failed")
-        return call._replace(type=FAIL, result=None)
+        return call._replace(type=FAIL, result=None, error=COMPARISON_FAILED if f == "cas" else call.error)
     if (suggests_failure(result) and (argument is not None or f in _BARE)) or (repeats and not _agrees(call)):
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}: {call.f} was invoked with {argument!r:.40} but completed ok with {result!r:.40}; "
             "correct the history, or "
             + ignoring(f"--field {call.f}.result", f"that says nothing about what {call.f} did")
@@ -109,7 +110,7 @@ def _compare_transaction(call: Call) -> None:
     ):
         return
     if len(argument) != len(result) or not all(map(_is_same_step, argument, result)):
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}: txn was invoked with {argument!r:.60} but completed with other "
             f"micro-operations, {result!r:.60}; only the values of reads may differ"
         )

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.pairing import OK, Call
 
 #: The functions that read one object and take no argument.
@@ -39,7 +39,7 @@ def _is_pair(value: Any) -> bool:
 
 def _split(call: Call) -> Call:
     if not _is_pair(call.argument):
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}: with --per-key the value of {call.f} should be [key value] where there is no "
             f"key field, but is {str(call.argument)[:60]}"
         )
@@ -48,7 +48,7 @@ def _split(call: Call) -> Call:
     if _is_pair(result) and result[0] == key:
         result = result[1]
     elif _is_pair(result) and call.type == OK and result != argument:
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}: {call.f} was invoked on the key {key!r:.40} but completed on "
             f"{result[0]!r:.40}; a completion must have the key of its invocation"
         )

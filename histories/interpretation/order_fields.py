@@ -20,7 +20,7 @@ from decimal import Decimal
 from itertools import groupby, pairwise
 from typing import Any
 
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.event import INFO, INVOKE
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import MODEL_FIELDS, words_of
@@ -115,7 +115,7 @@ def _check_indexes(lines: Sequence[HistoryOp]) -> None:
         indexes: _Times = [(line, line.index) for line in lines]
         back = _first_step_back(indexes)
         if back is not None and _grows(indexes) and _counts_events(lines, indexes):
-            raise HistoryError(
+            raise LineError(
                 f"line {back.line}: the indexes give another order than the lines; if they count the "
                 "events as they happened, add --field index=time"
             )
@@ -139,7 +139,7 @@ def _check_unreadable(lines: Sequence[HistoryOp], name: Any, reading: ReadContex
         return
     what = f"the field {path} looks like a time, but {value!r:.40} cannot be read as one"
     if _is_joined(lines):
-        raise HistoryError(
+        raise LineError(
             f"line {line.line}: {what}; write a number or an ISO 8601 date in the field time {_ignoring(name)}"
         )
     reading.time_like_fields.append(name)
@@ -188,7 +188,7 @@ def _check_units(lines: Sequence[HistoryOp], reading: ReadContext) -> None:
             first_lines.setdefault(unit, line.line)
     if len(first_lines) > 1:
         (one, earlier), (other, later), *_ = first_lines.items()
-        raise HistoryError(
+        raise LineError(
             f"line {later}: a time is in {other} since 1970, but one of line {earlier} is in {one}; "
             "write all times in one unit"
         )
@@ -229,7 +229,7 @@ def _check_split_time(lines: Sequence[HistoryOp], name: Any, reading: ReadContex
             [(line, seconds * SECOND_NS + fraction) for line, (seconds, fraction) in zip(lines, pairs, strict=True)]
         )
     ):
-        raise HistoryError(
+        raise LineError(
             f"line {lines[0].line}: the field {name} and the time look like seconds and their fraction, and neither "
             'orders the events alone; write both in the field time, as one number or as {"seconds": 3, "nanos": 500}'
         )
@@ -253,7 +253,7 @@ def _check_other_return(lines: Sequence[HistoryOp], name: Any, _: ReadContext) -
             else f"say what it is with --field {name}=NAME, where NAME is return if it is when the response arrived, "
             "and ignore only if none did"
         )
-        raise HistoryError(
+        raise LineError(
             f"line {having[0][0].line}: the operation has no return, but its field {name} looks like a time; {advice}"
         )
 
@@ -271,7 +271,7 @@ def _check_chosen_field(lines: Sequence[HistoryOp], name: str) -> None:
     is_duration = meaning is not None and meaning.is_vague and calls == {0}
     if is_duration or (calls and returns <= calls and not _changes([(line, line.time or 0) for line in lines])):
         what = "is 0 in every invocation" if is_duration else "is the same in each invocation and its completion"
-        raise HistoryError(
+        raise LineError(
             f"line {lines[0].line}: the field {name} {what}, so it may not be a time; if it is, add "
             f"--field {name}=time, otherwise say what it is with --field {name}=NAME"
         )
@@ -363,7 +363,7 @@ def _instead_of_times(lines: Sequence[HistoryOp], name: Any, times: _Times, read
     meaning = time_name(name)
     is_in_both = _changes(times) or (len(times) == len(lines) and (meaning is None or meaning.role == EVENT))
     if is_in_both or (_is_joined(lines) and _grows(times)):
-        raise HistoryError(
+        raise LineError(
             f"line {back.line}: the field {name} looks like a time, and gives another order than the lines; "
             + (
                 f"if it is when each event happened, add --field {name}=time"
@@ -378,14 +378,14 @@ def _instead_of_times(lines: Sequence[HistoryOp], name: Any, times: _Times, read
 def _beside_times(lines: Sequence[HistoryOp], name: Any, times: _Times, reading: ReadContext) -> None:
     timeless = next((line for line, _ in times if line.time is None), None)
     if timeless is not None:
-        raise HistoryError(
+        raise LineError(
             f"line {timeless.line}: this event has no time, but its field {name} looks like one; if that is from the "
             f"same clock and in the same unit as the other times, add --field {name}=time"
         )
     disagrees = _first_step_back(sorted(times, key=lambda item: item[0].time or 0)) is not None
     is_unsorted = any((one.time or 0) > (other.time or 0) for one, other in pairwise(lines))
     if (disagrees or is_unsorted) and len(times) == len(lines) and _is_finer(times):
-        raise HistoryError(
+        raise LineError(
             f"line {lines[0].line}: the field {name} looks like a more exact time, and orders events "
             f"that have the same time; if it is when each event happened, add --field {name}=time"
         )

@@ -24,7 +24,7 @@ from collections.abc import Collection, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import MODEL_FIELDS, normalize_name, words_of
 from fencepost.histories.foreign.operations import ANSWER, StructField
@@ -187,7 +187,7 @@ def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Re
     """Count the fields that are not in `used`. Raises HistoryError if one of them could change the verdict."""
     for call in calls:
         if call.error is not None and call.type == OK and is_error(call.error) and not is_not_found(call.error):
-            raise HistoryError(
+            raise LineError(
                 f"line {call.line}: this {call.f} is ok but has the error {call.error!r:.40}; say what it means with "
                 "--field error=NAME, where NAME is ignore if such operations succeeded, and unknown only if they are "
                 "indeterminate"
@@ -310,7 +310,7 @@ def _is_informative(name: Any, use: _Use) -> bool:
 def _unread_field_error(suspects: dict[Any, _Suspect]) -> HistoryError:
     if ANSWER in suspects:
         call = suspects[ANSWER].call
-        return HistoryError(
+        return LineError(
             f"line {call.line}: {call.f} returned {call.extra_ok.get(ANSWER)!r:.40}, which is not "
             f"read; correct the history, or {ignoring(f'--field {call.f}.result', _NOT_A_FAILURE)}"
         )
@@ -319,7 +319,7 @@ def _unread_field_error(suspects: dict[Any, _Suspect]) -> HistoryError:
     names = ", ".join(name for name, _ in shown)
     subject = f"the field {names} is" if len(shown) == 1 else f"the fields {names} are"
     advice = "; ".join(_advice(name, suspect) for name, suspect in shown)
-    return HistoryError(
+    return LineError(
         f"line {line}: {subject} not read and may change the verdict; {advice}; use ignore instead of "
         f"{shown[0][1].meaning} only if the field does not matter"
     )

@@ -116,7 +116,9 @@ class TestOptions:
 
     def test_every_option_is_one_of_the_analysis(self) -> None:
         for model in ANOMALY_MODELS.values():
-            assert set(model.options) == set(signature(model.analyse).parameters) - {"calls", "budget"}
+            answers = model.functions and model.functions.negative_answers
+            of_reading = {"negative_answers"} if answers and answers.is_register else set()
+            assert set(model.options) | of_reading == set(signature(model.analyse).parameters) - {"calls", "budget"}
 
 
 class TestCommandLine:
@@ -150,7 +152,8 @@ class TestCommandLine:
         [
             ("list-append", "consistency_models=eventual", "'eventual' is not a known consistency model"),
             ("kafka", "final_polls=never", "must be final_polls=yes"),
-            ("register", "speed=9", "has no options"),
+            ("mutex", "speed=9", "has no options"),
+            ("register", "speed=9", "has only the option negative_answers"),
         ],
     )
     def test_bad_options_get_one_line(

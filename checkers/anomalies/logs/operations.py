@@ -19,7 +19,7 @@ from fencepost.checkers.anomalies.report import completed_value
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.pairing import Call
 
@@ -189,14 +189,12 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
             elif not isinstance(spelling, str):
                 raise ValueError
         except (TypeError, ValueError, AttributeError):
-            raise HistoryError(
+            raise LineError(
                 f"line {call.line}, operation {call.index}: {micro_operation!r:.80} is not a log micro-operation; "
                 'write ["send", key, [offset, value]] or ["poll", {key: [[offset, value], ...]}]'
             ) from None
         if f is None:
-            raise HistoryError(
-                f"line {call.line}, operation {call.index}: {_PARTS.refusal(spelling, 'micro-operation')}"
-            )
+            raise LineError(f"line {call.line}, operation {call.index}: {_PARTS.refusal(spelling, 'micro-operation')}")
     return sends, polls, has_poll
 
 

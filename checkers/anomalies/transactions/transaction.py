@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, cast
 from fencepost.checkers.anomalies.function_names import Functions
 from fencepost.checkers.anomalies.report import completed_value
 from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.event import OK
 from fencepost.histories.pairing import Call
 from fencepost.histories.suggestions import ignoring
@@ -107,7 +107,7 @@ def transactions(calls: Iterable[Call], write: str, order_field: str = "") -> li
 def _transaction(call: Call, write: str, order_field: str) -> Transaction:
     position = call.extra_ok.get(order_field) if order_field else None
     if position is not None and (type(position) not in (int, float) or not -inf < position < inf):
-        raise HistoryError(f"line {call.line}, operation {call.index}: {order_field} is {position!r}, not a number")
+        raise LineError(f"line {call.line}, operation {call.index}: {order_field} is {position!r}, not a number")
     value = call.result if call.type == OK else completed_value(call)
     if call.type != OK and not value and isinstance(call.argument, _SEQUENCES):
         value = call.argument
@@ -132,7 +132,7 @@ def _mismatch(call: Call, completed: list[MicroOperation], write: str) -> str:
 def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -> list[MicroOperation]:
     lists = write == "append"
     if not isinstance(value, _SEQUENCES):
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}, operation {call.index}: {call.f} has the value {value!r}, which is not a list of "
             f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is not a transaction, '
             + ignoring(f"--function {call.f}", "it neither reads nor writes")
@@ -155,7 +155,7 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
                     raise ValueError
                 operations.append((f, hashable(key), () if lists and third is None else third))
         except (TypeError, ValueError):
-            raise HistoryError(
+            raise LineError(
                 f'line {call.line}, operation {call.index}: {micro_operation!r} is neither a read ["r", key, value] '
                 f'nor a write ["{write}", key, value]'
             ) from None
@@ -180,5 +180,5 @@ def _name(call: Call, spelling: Any, write: str) -> str:
     name = _MICRO_OPERATIONS[write].name(spelling)
     if name is None:
         refusal = _MICRO_OPERATIONS[write].refusal(spelling, "micro-operation")
-        raise HistoryError(f"line {call.line}, operation {call.index}: {refusal}")
+        raise LineError(f"line {call.line}, operation {call.index}: {refusal}")
     return name

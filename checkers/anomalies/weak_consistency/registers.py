@@ -10,14 +10,15 @@ directly follows the expected one.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.function_names import READS, Functions
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.reading import done, hashable, pair_of
-from fencepost.histories.errors import HistoryError
+from fencepost.checkers.linearizability.models.register import ANSWERS
+from fencepost.histories.errors import LineError
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 READ, WRITE = "read", "wrote"
@@ -26,6 +27,7 @@ _READS = ("read", "sync-read")
 FUNCTIONS = Functions(
     "a register",
     {"read": READS, "sync-read": (), "write": ("w", "put", "set"), "cas": ("compare-and-set", "compare-and-swap")},
+    negative_answers=replace(ANSWERS, may_lag=True),
 )
 
 
@@ -83,17 +85,10 @@ def registers(calls: Iterable[Call], initial: Any, spend: Spend, evidence: Evide
             evidence.leave_out("compare-and-sets that answered false")
         elif call.f in _READS and call.type == INFO:
             evidence.leave_out("indeterminate read operations")
-        elif call.f in _READS and call.type == OK and not _has_value(call, initial):
-            evidence.leave_out("reads of nil")
         elif call.type != FAIL:
             members.setdefault(hashable(call.key), []).append(call)
     for key, own in members.items():
         yield _register(key, own, hashable(initial), spend)
-
-
-def _has_value(read: Call, initial: Any) -> bool:
-    """Whether a read has a value. As in Knossos, nil means unknown, unless it is the initial value."""
-    return read.result is not None or initial is None or read.extra_ok.get("version") is not None
 
 
 def read_gaps(calls: Sequence[Call], initial: Any, may_lag: bool) -> list[str]:
@@ -126,6 +121,8 @@ def _saw_a_write(reads: Iterable[Call], initial: Any) -> bool:
 
 def _register(key: Any, calls: list[Call], initial: Any, spend: Spend) -> Register:
     versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
+    if versioned and initial is None:
+        calls = [call._replace(extra_ok={"version": 0}) if _found_nothing(call) else call for call in calls]
     register = Register(key, 0 if versioned else initial, versioned)
     effects = [_versioned(call) if versioned else _unversioned(call) for call in paced(calls, spend)]
     writers: dict[Hashable, Call] = {}
@@ -152,6 +149,10 @@ def _register(key: Any, calls: list[Call], initial: Any, spend: Spend) -> Regist
         register.unversioned = [call for call in calls if call.type == OK and call.extra_ok.get("version") is None]
         register.unwritten = list(_wrong_values(register, calls, initial))
     return register
+
+
+def _found_nothing(call: Call) -> bool:
+    return call.f in _READS and call.type == OK and call.result is None and call.extra_ok.get("version") is None
 
 
 def _seen_values(calls: list[Call], effects: "list[_Effect]") -> dict[Hashable, None]:
@@ -228,7 +229,7 @@ _Effect = tuple[tuple[Hashable] | None, tuple[Hashable] | None]
 def _versioned(call: Call) -> _Effect:
     version = call.extra_ok.get("version") if call.type == OK else None
     if version is not None and type(version) is not int:
-        raise HistoryError(f"line {call.line}: version should be a whole number, but is {version!r:.60}")
+        raise LineError(f"line {call.line}: version should be a whole number, but is {version!r:.60}")
     if call.f in _READS:
         return (None if version is None else (version,)), None
     # An indeterminate write has no version. It appears only through the reads of the version that it created.

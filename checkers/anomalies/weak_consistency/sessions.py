@@ -83,9 +83,13 @@ def _checker_with_write_times(name: str, constraints: Constraints) -> Callable[.
     with_times, without = _checker(name, constraints, write_times=True), _checker(name, constraints)
 
     def analyse(
-        calls: Iterable[Call], initial: Any = None, write_times: bool = True, budget: Budget | None = None
+        calls: Iterable[Call],
+        initial: Any = None,
+        write_times: bool = True,
+        budget: Budget | None = None,
+        negative_answers: str | None = None,
     ) -> AnomalyReport:
-        return (with_times if write_times else without)(calls, initial, budget)
+        return (with_times if write_times else without)(calls, initial, budget, negative_answers)
 
     return analyse
 
@@ -93,13 +97,15 @@ def _checker_with_write_times(name: str, constraints: Constraints) -> Callable[.
 def _checker(
     name: str, constraints: Constraints, observed: Constraints | None = None, write_times: bool = False
 ) -> Callable[..., AnomalyReport]:
-    def analyse(calls: Iterable[Call], initial: Any = None, budget: Budget | None = None) -> AnomalyReport:
+    def analyse(
+        calls: Iterable[Call], initial: Any = None, budget: Budget | None = None, negative_answers: str | None = None
+    ) -> AnomalyReport:
         anomalies: list[Anomaly] = []
         evidence = Evidence()
         spend = (budget or Unlimited()).spend
         checked = 0
         try:
-            known = FUNCTIONS.read(paced(calls, spend), evidence)
+            known = FUNCTIONS.read(paced(calls, spend), evidence, initial, negative_answers)
             for register in registers(known, initial, spend, evidence):
                 if register.undecidable:
                     evidence.gap(

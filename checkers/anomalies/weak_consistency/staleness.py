@@ -37,11 +37,16 @@ def within(operations: Iterable[Operation], bound: int, unit: int = 1) -> list[O
 
 
 def analyse(
-    calls: Sequence[Call], initial: Any = None, staleness: int | None = None, budget: Budget | None = None
+    calls: Sequence[Call],
+    initial: Any = None,
+    staleness: int | None = None,
+    budget: Budget | None = None,
+    negative_answers: str | None = None,
 ) -> AnomalyReport:
     """Check that no read is older than `staleness`. Without a bound, a note gives the age of the oldest read.
 
     budget: the limits on work, time and memory; None for no limit. Beyond them the verdict is `unknown`.
+    negative_answers: "check" or "ignore", like the option of `fencepost check`.
 
     Raises HistoryError if this is not a register history, and InputError for a negative bound.
     """
@@ -51,7 +56,7 @@ def analyse(
     anomalies: list[Anomaly] = []
     notes = []
     try:
-        calls = FUNCTIONS.read(paced(calls, limits.spend), evidence)
+        calls = FUNCTIONS.read(paced(calls, limits.spend), evidence, initial, negative_answers)
         versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
         name = "versioned-register" if versioned else "cas-register"
         model, operations = make_model(name, initial), OBJECTS[name].read(paced(calls, limits.spend))
@@ -78,10 +83,7 @@ def _count(calls: Sequence[Call], evidence: Evidence) -> None:
         if call.f in _READS and call.type == INFO:
             evidence.leave_out("indeterminate read operations")
         elif call.f in _READS and call.type == OK:
-            if call.result is not None or call.extra_ok.get("version") is not None:
-                evidence.check("reads")
-            else:
-                evidence.leave_out("reads of nil")
+            evidence.check("reads")
 
 
 def _oldest(operations: list[Operation], model: Model, longest: int, unit: int, budget: Budget) -> int:

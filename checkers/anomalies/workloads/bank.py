@@ -13,13 +13,23 @@ from typing import Any
 
 from fencepost.checkers.anomalies.function_names import READS, Functions, wrong_shape
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
-from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, group_by_key, listed, named, run_rule
+from fencepost.checkers.anomalies.workloads.findings import (
+    EMPTY_READS,
+    NO_READ,
+    Check,
+    group_by_key,
+    listed,
+    named,
+    run_rule,
+)
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import done, hashable
 from fencepost.histories.pairing import OK, Call
 
-_FUNCTIONS = Functions("a bank", {"read": (*READS, "read-all", "balances"), "transfer": ()})
+_FUNCTIONS = Functions(
+    "a bank", {"read": (*READS, "read-all", "balances"), "transfer": ()}, negative_answers=EMPTY_READS
+)
 
 _Balances = dict[Any, int | None]
 

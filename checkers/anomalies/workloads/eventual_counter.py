@@ -13,14 +13,22 @@ from collections.abc import Iterable, Iterator
 
 from fencepost.checkers.anomalies.function_names import READS, Functions, wrong_shape
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
-from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, group_by_key, is_final, named, run_rule
+from fencepost.checkers.anomalies.workloads.findings import (
+    EMPTY_READS,
+    NO_READ,
+    Check,
+    group_by_key,
+    is_final,
+    named,
+    run_rule,
+)
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 #: With more possible sums than this the verdict is unknown.
 _MOST_SUMS = 1_000_000
-_FUNCTIONS = Functions("a counter", {"add": (), "read": READS})
+_FUNCTIONS = Functions("a counter", {"add": (), "read": READS}, negative_answers=EMPTY_READS)
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:

@@ -8,10 +8,13 @@ from fencepost.checkers.anomalies.report import Anomaly, AnomalyReport, report
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.reading import done, hashable
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.pairing import INFO, OK, Call
 
 #: The gap of a history, or of one of its keys, without a successful read.
 NO_READ = "nothing was tested: no read ever returned"
+#: A read that fails with "not found" is a read of nil.
+EMPTY_READS = NegativeAnswers({"read": None})
 #: How many values an anomaly keeps in its data. The rest are only counted.
 KEPT_VALUES = 32
 

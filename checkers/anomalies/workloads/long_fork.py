@@ -17,7 +17,7 @@ from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, list
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 _PARTS = Functions("a long-fork transaction", {"r": ("read", "get"), "w": ("write", "put")})
@@ -80,7 +80,7 @@ def _parts(call: Call) -> list[tuple[str, Hashable, Hashable]]:
         for spelling, key, *rest in value:
             f = _PARTS.name(spelling)
             if f is None:
-                raise HistoryError(f"line {call.line}: {_PARTS.refusal(spelling, 'micro-operation')}")
+                raise LineError(f"line {call.line}: {_PARTS.refusal(spelling, 'micro-operation')}")
             parts.append((f, hashable(key), hashable(rest[0]) if rest else None))
         if len(parts) == 1 or all(f == "r" for f, _, _ in parts):
             return parts

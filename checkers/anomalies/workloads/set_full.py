@@ -15,6 +15,7 @@ from functools import partial
 from fencepost.checkers.anomalies.function_names import READS, Functions
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.anomalies.workloads.findings import (
+    EMPTY_READS,
     NO_READ,
     Check,
     element_of,
@@ -30,7 +31,9 @@ from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.pairing import FAIL, OK, Call
 
 _ADDS = ("add", "broadcast")
-_FUNCTIONS = Functions("a set", {"add": ("insert",), "broadcast": (), "read": READS}, harmless=("topology",))
+_FUNCTIONS = Functions(
+    "a set", {"add": ("insert",), "broadcast": (), "read": READS}, harmless=("topology",), negative_answers=EMPTY_READS
+)
 _EVENTUAL = "reads may lag: use linearizable=yes if they must not"
 _REDELIVERED = "a broadcast may deliver a message twice, as in Maelstrom"
 _NO_FINAL_READ = "no final read returned, and earlier reads may lag"

@@ -2,7 +2,7 @@
 
 >>> from fencepost.checkers.linearizability import models
 >>> models.make_model("cas-register", initial=0)
-Register(name='cas-register', initial=0, cas=True, nil_reads='any')
+Register(name='cas-register', initial=0, cas=True)
 """
 
 from difflib import get_close_matches

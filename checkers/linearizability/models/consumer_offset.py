@@ -20,6 +20,7 @@ from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of, pair_of, query, refused_as
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.pairing import FAIL, Call
 
 _OUTSIDE = (None, -1)
@@ -119,6 +120,7 @@ KINDS = (
             {"join": query, "commit": _commit, "fetch": query},
             fields=("generation",),
             repeating=("commit",),
+            negative_answers=NegativeAnswers({"fetch": None}),
         ),
         "the offset",
     ),

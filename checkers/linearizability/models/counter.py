@@ -22,8 +22,9 @@ from fencepost.checkers.linearizability.models.effects import (
 from fencepost.checkers.linearizability.models.kind import ModelKind, whole_number
 from fencepost.checkers.linearizability.models.reading import Reader, done, exchange, operation_of, query
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.histories.errors import HistoryError
-from fencepost.histories.pairing import FAIL, Call
+from fencepost.histories.errors import LineError
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.pairing import FAIL, OK, Call
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,13 +71,18 @@ def _added(call: Call) -> Operation | None:
     added = done(call) if call.f == "add" else call.argument
     amount = 1 if added is None else added
     if not isinstance(amount, int) or isinstance(amount, bool):
-        raise HistoryError(f"line {call.line}: {call.f} should add a whole number, but adds {amount!r}")
+        raise LineError(f"line {call.line}: {call.f} should add a whole number, but adds {amount!r}")
     return operation_of(call, amount)
 
 
 def _added_with_result(call: Call) -> Operation | None:
     _added(call)
     return exchange(call)
+
+
+def _read(call: Call) -> Operation | None:
+    """A counter that does not exist yet reads as nil."""
+    return query(call._replace(result=0) if call.type == OK and call.result is None else call)
 
 
 KINDS = (
@@ -86,7 +92,8 @@ KINDS = (
         make,
         Reader(
             "counter",
-            {"read": query, "add": _added, "add-and-get": _added_with_result, "get-and-add": _added_with_result},
+            {"read": _read, "add": _added, "add-and-get": _added_with_result, "get-and-add": _added_with_result},
+            negative_answers=NegativeAnswers({"read": 0}),
         ),
         "its value",
     ),

@@ -16,7 +16,8 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
 from fencepost.checkers.linearizability.models.reading import Reader, done, exchange, hashable, operation_of
 from fencepost.checkers.linearizability.near_linear import elements
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.pairing import FAIL, OK, Call
 
 
@@ -89,7 +90,7 @@ def _read(call: Call) -> Operation | None:
     if call.type != OK:
         return operation_of(call)
     if not isinstance(call.result, list | tuple | set | frozenset):
-        raise HistoryError(f"line {call.line}: read should give the set's elements, but gives {call.result!r}")
+        raise LineError(f"line {call.line}: read should give the set's elements, but gives {call.result!r}")
     return operation_of(call, None, tuple(sorted((hashable(element) for element in call.result), key=rank)))
 
 
@@ -98,7 +99,11 @@ KINDS = (
         "set",
         "a set with add, remove, contains, and read of all elements",
         make,
-        Reader("set", {"add": _changed, "remove": _changed, "contains": exchange, "read": _read}),
+        Reader(
+            "set",
+            {"add": _changed, "remove": _changed, "contains": exchange, "read": _read},
+            negative_answers=NegativeAnswers({"read": (), "contains": False}, {"remove": "contains"}),
+        ),
         "a list of its elements",
     ),
 )

@@ -16,7 +16,7 @@ from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.pairing import FAIL, OK, Call
 
 #: The revision of responses that are not linearizable.
@@ -178,7 +178,7 @@ def _request(call: Call) -> Operation | None:
         answer = _parse_response(call.result) if call.type == OK else None
         return operation_of(call, _parse_request(call.f, call.argument or {}), answer)._replace(key=None)
     except (KeyError, TypeError, AttributeError):
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}: {call.f} is not a request of etcd's robustness tests: {call.argument!r:.60}"
         ) from None
 

@@ -25,8 +25,9 @@ from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import Reader, done, hashable, operation_of, pair_of
 from fencepost.checkers.linearizability.near_linear import appends
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.keys import split_keys
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.pairing import FAIL, Call
 
 
@@ -118,7 +119,7 @@ def _put_or_append(call: Call) -> Operation | None:
         return None
     key, value = (call.key, done(call)) if call.key is not None else pair_of(call, "[key, value]")
     if call.f == "append" and not isinstance(value, str):
-        raise HistoryError(f"line {call.line}: append should add a string, but adds {value!r}")
+        raise LineError(f"line {call.line}: append should add a string, but adds {value!r}")
     return operation_of(call, (key, value))
 
 
@@ -129,7 +130,7 @@ def _validate(calls: Sequence[Call]) -> None:
             if call.f == "put":
                 value = done(call) if call.key is not None else pair_of(call, "[key, value]")[1]
                 if not isinstance(value, str):
-                    raise HistoryError(
+                    raise LineError(
                         f"line {call.line}: put should set a string where there are appends, but sets {value!r}"
                     )
 
@@ -139,6 +140,7 @@ _READ = Reader(
     {"get": _get_or_delete, "put": _put_or_append, "append": _put_or_append, "delete": _get_or_delete},
     repeating=("append",),
     validate=_validate,
+    negative_answers=NegativeAnswers({"get": None}, {"delete": "get"}),
 )
 
 KINDS = (

@@ -19,7 +19,7 @@ from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.models.kind import ModelKind, whole_number
 from fencepost.checkers.linearizability.models.reading import Reader, exchange, operation_of, query
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.pairing import FAIL, OK, Call
 
 
@@ -90,7 +90,7 @@ def _token(call: Call, token: Any) -> Any:
         what = "give a token, a whole number, but gives"
         if call.f != "acquire":
             what = "name a token, a whole number, but has"
-        raise HistoryError(f"line {call.line}: {call.f} should {what} {token!r}")
+        raise LineError(f"line {call.line}: {call.f} should {what} {token!r}")
     return token
 
 
@@ -103,7 +103,7 @@ def _acquire(call: Call) -> Operation | None:
 def _check(call: Call) -> Operation | None:
     _token(call, call.argument)
     if call.type == OK and not isinstance(call.result, bool):
-        raise HistoryError(f"line {call.line}: check should give true or false, but gives {call.result!r}")
+        raise LineError(f"line {call.line}: check should give true or false, but gives {call.result!r}")
     return exchange(call)
 
 

@@ -18,7 +18,8 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
 from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of
 from fencepost.checkers.linearizability.near_linear import offsets
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.pairing import FAIL, OK, Call
 
 
@@ -69,7 +70,7 @@ def make(initial: Any = None) -> Log:
 
 def _offset(call: Call, value: Any) -> int:
     if not isinstance(value, int) or isinstance(value, bool) or value < 0:
-        raise HistoryError(f"line {call.line}: {call.f} should have an offset of at least 0, but has {value!r}")
+        raise LineError(f"line {call.line}: {call.f} should have an offset of at least 0, but has {value!r}")
     return value
 
 
@@ -93,7 +94,12 @@ KINDS = (
         "log",
         "a log without gaps: append(value) -> offset, read(offset) -> value or nil",
         make,
-        Reader("log", {"append": _append, "read": _read}, fields=("offset",)),
+        Reader(
+            "log",
+            {"append": _append, "read": _read},
+            fields=("offset",),
+            negative_answers=NegativeAnswers({"read": None}),
+        ),
         "a list of its values",
     ),
 )

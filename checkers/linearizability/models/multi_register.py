@@ -3,8 +3,8 @@
     txn([("write", "x", 1), ("read", "y", 0)]), txn([("read", "x", 1)])      valid, starting from x = 0, y = 0
     txn([("read", "x", 1), ("read", "y", 0)])                                invalid: read 1 from 'x', which holds 0
 
-The steps of a transaction take effect in order, so a read sees an earlier write of the same transaction. A read of nil
-matches any value, as in Knossos. A register that was never written holds nil.
+The steps of a transaction take effect in order, so a read sees an earlier write of the same transaction.
+A register that was never written holds nil.
 """
 
 from collections.abc import Hashable
@@ -15,7 +15,8 @@ from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.pairing import FAIL, OK, Call
 
 _READS, _WRITES = ("read", "r"), ("write", "w")
@@ -38,14 +39,12 @@ class MultiRegister(SequentialModel):
         for kind, register, value in operation.argument:
             if kind in _WRITES:
                 content[register] = value
-            elif not operation.crashed and value is not None and content.get(register) != value:
+            elif not operation.crashed and content.get(register) != value:
                 return Inconsistent(f"read {value!r} from {register!r}, which holds {content.get(register)!r}")
         return tuple(sorted(content.items(), key=rank))
 
     def tells(self, operation: Operation) -> bool:
-        return not operation.crashed and any(
-            kind in _READS and value is not None for kind, _, value in operation.argument
-        )
+        return not operation.crashed and any(kind in _READS for kind, _, _ in operation.argument)
 
     def readonly(self, operation: Operation) -> bool:
         return operation.f == "txn" and all(kind in _READS for kind, _, _ in operation.argument)
@@ -62,16 +61,16 @@ def _txn(call: Call) -> Operation | None:
         return None
     steps = call.result if call.type == OK else call.argument
     if not isinstance(steps, list | tuple):
-        raise HistoryError(f"line {call.line}: the value of txn should be a list of steps, but is {steps!r}")
+        raise LineError(f"line {call.line}: the value of txn should be a list of steps, but is {steps!r}")
     for step in steps:
         if not isinstance(step, list | tuple) or len(step) != 3 or step[0] not in _READS + _WRITES:
-            raise HistoryError(
+            raise LineError(
                 f"line {call.line}: a step of txn should be [read or write, register, value], but is {step!r}"
             )
     return operation_of(call, steps)
 
 
-_READ = Reader("multi-register", {"txn": _txn})
+_READ = Reader("multi-register", {"txn": _txn}, negative_answers=NegativeAnswers(is_register=True))
 
 KINDS = (
     ModelKind(

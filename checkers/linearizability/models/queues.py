@@ -6,7 +6,7 @@ Priority queue:  enqueue(2), enqueue(1), dequeue() -> 1        valid: the smalle
 Stack:           push(2), push(1), pop() -> 1                  valid
 All three:       dequeue() -> None                             valid only if it is empty
 
-A failed dequeue is dropped, as in Jepsen. A crashed dequeue may have removed the next element.
+A failed dequeue is dropped, unless its error is "empty". A crashed dequeue may have removed the next element.
 """
 
 from collections.abc import Hashable, Sequence
@@ -19,6 +19,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
 from fencepost.checkers.linearizability.models.reading import Reader, command, hashable, query
 from fencepost.checkers.linearizability.near_linear import queue_order
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,27 +110,28 @@ def make_stack(initial: Any = None) -> Stack:
 
 
 _QUEUE = {"enqueue": command, "dequeue": query}
+_EMPTY = NegativeAnswers({"dequeue": None, "pop": None})
 
 KINDS = (
     ModelKind(
         "fifo-queue",
         "a queue with enqueue and dequeue, the oldest first; a dequeue of nil found it empty",
         make_fifo_queue,
-        Reader("fifo-queue", _QUEUE),
+        Reader("fifo-queue", _QUEUE, negative_answers=_EMPTY),
         "a list, the oldest first",
     ),
     ModelKind(
         "priority-queue",
         "a queue whose dequeue gives the smallest element",
         make_priority_queue,
-        Reader("priority-queue", _QUEUE),
+        Reader("priority-queue", _QUEUE, negative_answers=_EMPTY),
         "a list of its elements",
     ),
     ModelKind(
         "stack",
         "a stack with push and pop, the newest first; a pop of nil found it empty",
         make_stack,
-        Reader("stack", {"push": command, "pop": query}),
+        Reader("stack", {"push": command, "pop": query}, negative_answers=_EMPTY),
         "a list, the newest first",
     ),
 )

@@ -1,8 +1,8 @@
 """Converts the calls of a history to the operations of a model.
 
 All models follow Jepsen and Knossos. A `fail` certainly did not happen and proves nothing, so it is dropped. An `info`
-is indeterminate, so its operation has no return and no result. Some models use a definite failure as evidence: a failed
-compare-and-set proves that the register held another value. Their modules say so.
+is indeterminate, so its operation has no return and no result. But some failures are answers, such as "not found".
+Each `Reader` says which of these its model understands (see `negative_answers`).
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -12,10 +12,11 @@ from typing import Any
 from fencepost.checkers.core.budget import paced
 from fencepost.checkers.linearizability.models.base import rank
 from fencepost.checkers.linearizability.operation import Operation, Recorded
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import normalize_name, synonyms
 from fencepost.histories.interpretation.completions import REPEATING
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 from fencepost.histories.suggestions import function_advice, ignoring
@@ -32,6 +33,7 @@ class Reader:
     fields: the extra fields that the model reads.
     repeating: functions whose completion repeats the argument, in addition to `REPEATING`.
     validate: raises HistoryError if the calls do not fit together.
+    negative_answers: the negative answers that the model understands, if there are any.
     """
 
     model: str
@@ -39,6 +41,7 @@ class Reader:
     fields: tuple[str, ...] = ()
     repeating: tuple[str, ...] = ()
     validate: Callable[[Sequence[Call]], None] | None = None
+    negative_answers: NegativeAnswers | None = None
 
     def __call__(self, calls: Iterable[Call]) -> Recorded:
         """Return the operations. Raises HistoryError for calls that the model does not support."""
@@ -55,6 +58,10 @@ class Reader:
         if self.validate is not None:
             self.validate(calls)
         operations = Recorded()
+        if self.negative_answers is not None:
+            earlier = len(reading.gaps)
+            calls = self.negative_answers.read(calls, reading)
+            operations.gaps = reading.gaps[earlier:]
         for call in paced(calls, reading.spend):
             operation = self.functions[call.f](call)
             if operation is None:
@@ -84,11 +91,11 @@ class Reader:
     def _unknown(self, call: Call) -> HistoryError:
         texts = [name for name, value in call.extra_invoke.items() if isinstance(value, str)]
         if call.f == "txn" and texts and not isinstance(call.argument, list):
-            return HistoryError(
+            return LineError(
                 f"line {call.line}: the operation has no field f; if its function has another name, "
                 f"add an option such as --field {texts[0]}=f"
             )
-        return HistoryError(
+        return LineError(
             f"line {call.line}: {self.model} has no operation {call.f!r} (it has {', '.join(self.functions)}): "
             f"{function_advice(call.f, self.functions)}"
         )
@@ -135,7 +142,7 @@ def query(call: Call) -> Operation | None:
         return None
     invoked = call.argument
     if invoked and call.type == OK and call.key is None and invoked != call.result and call.f == "read":
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}: read takes no argument but has {invoked!r:.40}; if that names a key, give "
             "every operation a field key, or use --per-key or --model kv; otherwise "
             + ignoring("--field read.argument", "the argument means nothing")
@@ -165,7 +172,7 @@ def pair_of(call: Call, meaning: str) -> tuple[Any, Any]:
     """Return the command's value as a pair. Raises HistoryError if it is not one; `meaning` describes the pair."""
     value = done(call)
     if not isinstance(value, list | tuple) or len(value) != 2:
-        raise HistoryError(f"line {call.line}: the value of {call.f} should be {meaning}, but is {value!r}")
+        raise LineError(f"line {call.line}: the value of {call.f} should be {meaning}, but is {value!r}")
     return value[0], value[1]
 
 

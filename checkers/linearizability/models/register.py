@@ -3,14 +3,13 @@
     write(1), read() -> 1, cas((1, 2)), read() -> 2          valid
     write(1), read() -> 2                                    invalid: read 2 but the register holds 1
 
-Both start as nil by default. They differ in two ways:
-- In Knossos, a read of nil means that the client got no value. In Porcupine's etcd model, nil is a value.
-- Knossos drops a failed compare-and-set. In Porcupine it proves that the register held another value, unless its
-  error names another cause, such as a timeout.
+A register starts as nil by default, and nil is a value. A compare-and-set that failed with a comparison error proves
+that the register held another value. The variants differ if it failed without an error: `cas-register` drops it, as
+Knossos does, and `etcd` takes it for a failed comparison, as Porcupine does.
 """
 
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from fencepost.checkers.core.budget import Spend
@@ -31,24 +30,21 @@ from fencepost.checkers.linearizability.models.reading import (
     operation_of,
     pair_of,
     query,
-    refused_as,
 )
 from fencepost.checkers.linearizability.near_linear import zones
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.histories.pairing import FAIL, INFO, Call
+from fencepost.histories.foreign.error_names import Meaning
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers, error_meaning
+from fencepost.histories.pairing import FAIL, Call
 
 
 @dataclass(frozen=True, slots=True)
 class Register(EffectModel):
-    """A register with read, write and, if `cas`, a compare-and-set of (expected, new) that returns False if it fails.
-
-    nil_reads: "any" if a read of None matches every value, as in Knossos; "literal" if None is a value.
-    """
+    """A register with read, write and, if `cas`, cas((expected, new)), which returns False if it fails."""
 
     name: str = "register"
     initial: Any = None
     cas: bool = False
-    nil_reads: str = "any"
 
     def init(self) -> Hashable:
         return self.initial  # type: ignore[no-any-return]
@@ -57,12 +53,10 @@ class Register(EffectModel):
         if f == "write":
             return None, argument, argument
         if f == "read":
-            if crashed or (result is None and self.nil_reads == "any"):
-                return ALWAYS_SAME
-            return result, SAME, REFUSED
+            return ALWAYS_SAME if crashed else (result, SAME, REFUSED)
         if f == "cas" and self.cas:
             expected, new = argument
-            if result is False:  # a definite failure (Porcupine's etcd): the register held another value
+            if result is False:  # the comparison failed: the register held another value
                 return expected, REFUSED, SAME
             return expected, new, SAME if crashed else REFUSED
         return NEVER_POSSIBLE
@@ -80,19 +74,15 @@ class Register(EffectModel):
         """Skip subclasses, because they may override `step`."""
         if type(self) is not Register:
             return None
-        return zones.decide(operations, self.initial, self.nil_reads == "any", spend)
+        return zones.decide(operations, self.initial, spend)
 
     def tells(self, operation: Operation) -> bool:
-        return (
-            operation.f != "write"
-            and not operation.crashed
-            and (operation.f == "cas" or operation.result is not None or self.nil_reads != "any")
-        )
+        return operation.f != "write" and not operation.crashed
 
 
 REGISTER = Register()
 CAS_REGISTER = Register("cas-register", cas=True)
-ETCD = Register("etcd", cas=True, nil_reads="literal")
+ETCD = Register("etcd", cas=True)
 
 
 def make_register(initial: Any = None) -> Register:
@@ -104,47 +94,54 @@ def make_cas_register(initial: Any = None) -> Register:
 
 
 def make_etcd(initial: Any = None) -> Register:
-    return Register("etcd", hashable(initial), cas=True, nil_reads="literal")
+    return Register("etcd", hashable(initial), cas=True)
 
 
 def _cas(call: Call) -> Operation | None:
-    if call.type == FAIL:
-        return None
-    return operation_of(call, pair_of(call, "[expected, new]"))
+    """Keep a failed cas only if it has a comparison error. Other errors, such as a timeout, prove nothing."""
+    if call.type != FAIL:
+        return operation_of(call, pair_of(call, "[expected, new]"))
+    return _refused_cas(call) if error_meaning(call) is Meaning.MISMATCH else None
 
 
-#: Errors that mean "the comparison failed", as lower-case letters: from etcd, from Maelstrom, and generic ones.
-_UNEQUAL = ("didnotsucceed", "preconditionfailed", "comparefailed", "casfailed", "mismatch", "notequal")
+def _etcd_cas(call: Call) -> Operation | None:
+    """Keep a failed cas if it has no error or a comparison error."""
+    if call.type != FAIL:
+        return operation_of(call, pair_of(call, "[expected, new]"), True)
+    return _refused_cas(call) if call.error is None else _cas(call)
 
 
-def _refusable_cas(call: Call) -> Operation | None:
-    """Keep a failed cas if it has no error or a comparison error. Other errors, such as a timeout, prove nothing."""
-    if call.type == FAIL and call.error is not None and not refused_as(call, *_UNEQUAL):
-        return None
-    return operation_of(call, pair_of(call, "[expected, new]"), None if call.type == INFO else call.type != FAIL)
+def _refused_cas(call: Call) -> Operation:
+    return operation_of(call, pair_of(call, "[expected, new]"), False)
 
+
+#: The negative answers of a register.
+ANSWERS = NegativeAnswers({"read": None, "sync-read": None}, {"write": "read", "cas": "read"}, is_register=True)
 
 KINDS = (
     ModelKind(
         "register",
-        "a register with read and write; a read of nil matches anything (as in Knossos)",
+        "a register with read and write",
         make_register,
-        Reader("register", {"read": query, "write": command}),
+        Reader("register", {"read": query, "write": command}, negative_answers=ANSWERS),
         "its value",
     ),
     ModelKind(
         "cas-register",
-        "a register with compare-and-set; a read of nil matches anything, failed operations are "
-        "dropped (as in Knossos)",
+        "a register with compare-and-set; a failure without an error proves nothing (as in Knossos)",
         make_cas_register,
-        Reader("cas-register", {"read": query, "write": command, "cas": _cas}),
+        Reader("cas-register", {"read": query, "write": command, "cas": _cas}, negative_answers=ANSWERS),
         "its value",
     ),
     ModelKind(
         "etcd",
-        "a register with compare-and-set; nil is a value, a failed compare-and-set saw another value (as in Porcupine)",
+        "a register with compare-and-set; one that failed without an error saw another value (as in Porcupine)",
         make_etcd,
-        Reader("etcd", {"read": query, "write": command, "cas": _refusable_cas}),
+        Reader(
+            "etcd",
+            {"read": query, "write": command, "cas": _etcd_cas},
+            negative_answers=replace(ANSWERS, is_register=False),
+        ),
         "its value",
     ),
 )

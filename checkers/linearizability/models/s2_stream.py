@@ -16,7 +16,7 @@ from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.pairing import FAIL, OK, Call
 
 NAME = "s2-stream"
@@ -110,7 +110,7 @@ def _number(call: Call, name: str) -> int | None:
         return None
     value = call.result.get(name) if isinstance(call.result, dict) else None
     if type(value) is not int:
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}: the result of {call.f} should have a whole number as {name}, but is {call.result!r:.60}"
         )
     return value
@@ -124,14 +124,14 @@ def _append(call: Call) -> Operation | None:
         or len(records) != fields.get("num_records", len(records))
         or not all(type(record) is int and 0 <= record <= _MASK for record in records)
     ):
-        raise HistoryError(
+        raise LineError(
             f"line {call.line}: an append needs record_hashes, with one hash of 64 bits for each "
             "record; older collectors of S2 do not write them"
         )
     for name, value in fields.items():
         is_known = name in ("record_hashes", "num_records") or type(value) is _OPTIONAL.get(name)
         if not is_known and value is not None:
-            raise HistoryError(
+            raise LineError(
                 f"line {call.line}: an append cannot have {value!r:.40} as {name:.40}; it may have a "
                 "number as match_seq_num, and strings as fencing_token and set_fencing_token"
             )

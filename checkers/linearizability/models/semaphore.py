@@ -14,7 +14,7 @@ from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.models.kind import ModelKind, whole_number
 from fencepost.checkers.linearizability.models.reading import Reader, done, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.pairing import FAIL, Call
 
 
@@ -52,7 +52,7 @@ def _permits(call: Call) -> Operation | None:
         return None
     permits = 1 if done(call) is None else done(call)
     if not isinstance(permits, int) or isinstance(permits, bool) or permits < 1:
-        raise HistoryError(f"line {call.line}: {call.f} should have at least 1 permit, but has {permits!r}")
+        raise LineError(f"line {call.line}: {call.f} should have at least 1 permit, but has {permits!r}")
     return operation_of(call, permits)
 
 

@@ -18,6 +18,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
 from fencepost.checkers.linearizability.models.nondeterministic import Nondeterministic
 from fencepost.checkers.linearizability.models.reading import Reader, command, hashable, query
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +105,11 @@ KINDS = (
         "unordered-queue",
         "a queue whose elements come out in any order; a dequeue of nil found it empty (as in Knossos)",
         make,
-        Reader("unordered-queue", {"enqueue": command, "dequeue": query}),
+        Reader(
+            "unordered-queue",
+            {"enqueue": command, "dequeue": query},
+            negative_answers=NegativeAnswers({"dequeue": None}),
+        ),
         "a list of its elements",
     ),
 )

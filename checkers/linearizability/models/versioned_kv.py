@@ -4,8 +4,8 @@
     put("a", version 0), put("b", version 0)                  invalid: the second put succeeded at version 1
 
 An absent key has version 0, and each successful put adds one. `version` is a field of a put's invocation and of a get's
-completion. A put that failed with `ErrVersion` or `ErrNoKey` proves that the key had another version. A put that ended
-with `ErrMaybe` is indeterminate. A get that found nothing saw version 0.
+completion. A put that failed with `ErrVersion` proves that the key had another version. A put that ended with
+`ErrMaybe` is indeterminate. A get that found nothing, and a put that failed with `ErrNoKey`, saw version 0.
 """
 
 from typing import Any
@@ -14,7 +14,9 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of, refused_as
 from fencepost.checkers.linearizability.models.versioned_register import VersionedRegister, version_in
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
+from fencepost.histories.foreign.error_names import Meaning
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers, error_meaning
 from fencepost.histories.pairing import FAIL, Call
 
 _NAME = "versioned-kv"
@@ -36,11 +38,14 @@ def _get(call: Call) -> Operation | None:
 
 
 def _put(call: Call) -> Operation | None:
-    if call.type == FAIL and not refused_as(call, "version", "nokey"):
+    is_missing = call.type == FAIL and error_meaning(call) is Meaning.NOT_FOUND
+    if call.type == FAIL and not is_missing and not refused_as(call, "version"):
         return None
     expected = version_in(call, call.extra_invoke, "version" if "version" in call.extra_invoke else "expected_version")
     if expected is None:
-        raise HistoryError(f"line {call.line}: put should have the field version; without versions use --model kv")
+        raise LineError(f"line {call.line}: put should have the field version; without versions use --model kv")
+    if is_missing and expected != 0:
+        return operation_of(call._replace(f="read"), None, (0, None))
     return operation_of(call._replace(f="cas"), (expected, call.argument), False if call.type == FAIL else None)
 
 
@@ -49,6 +54,11 @@ KINDS = (
         _NAME,
         "a map with get and a put that must name the key's version (as in MIT 6.5840)",
         make,
-        Reader(_NAME, {"get": _get, "put": _put}, fields=("version", "expected_version")),
+        Reader(
+            _NAME,
+            {"get": _get, "put": _put},
+            fields=("version", "expected_version"),
+            negative_answers=NegativeAnswers({"get": None}, is_register=True),
+        ),
     ),
 )

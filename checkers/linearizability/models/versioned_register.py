@@ -5,8 +5,8 @@
     write("a") -> 1, read() -> (0, "init")                    invalid: read version 0 but the version is 1
 
 The result of a write is the new version. A write may lack it, and a read may lack its version or its value (None). Only
-the known parts are checked. The value of version 0 may be unknown. The first read of it then fixes that value, so such
-a read is not read-only.
+the known parts are checked. A read that lacks both found nothing, so the register must not hold a value. The value of
+version 0 may be unknown. The first read of it then fixes that value, so such a read is not read-only.
 
 In a history, `version` and `expected_version` are fields next to the value. An expected version of -1 matches any.
 """
@@ -24,11 +24,13 @@ from fencepost.checkers.linearizability.models.reading import (
     hashable,
     operation_of,
     pair_of,
-    refused_as,
 )
+from fencepost.checkers.linearizability.models.register import ANSWERS
 from fencepost.checkers.linearizability.near_linear import versions
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
+from fencepost.histories.foreign.error_names import Meaning
+from fencepost.histories.interpretation.negative_answers import error_meaning
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 #: ZooKeeper's expected version that matches every version.
@@ -75,6 +77,8 @@ class VersionedRegister(SequentialModel):
     def _read(version: int, held: tuple[Any, ...], result: tuple[int | None, Any]) -> Step:
         if result[0] not in (None, version):
             return Inconsistent(f"read version {result[0]} but the register is at version {version}")
+        if result == (None, None) and held not in ((), (None,)):
+            return Inconsistent(f"read nothing but version {version} of the register holds {held[0]!r}")
         if result[1] is None:
             return version, held
         if held not in ((), (result[1],)):
@@ -94,7 +98,7 @@ class VersionedRegister(SequentialModel):
         return versions.decide(operations, self.version, self.value, spend) if type(self) is VersionedRegister else None
 
     def tells(self, operation: Operation) -> bool:
-        return not operation.crashed and (operation.f == "cas" or operation.result not in (None, (None, None)))
+        return not operation.crashed and (operation.f == "cas" or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:
         """Failed compare-and-sets are read-only, and so are reads that cannot reveal the initial value."""
@@ -113,7 +117,7 @@ def version_in(call: Call, extra: dict[str, Any], name: str) -> int | None:
     """Return the version in the field `name`, or None. Raises HistoryError if it is not an integer."""
     version = extra.get(name)
     if version is not None and (not isinstance(version, int) or isinstance(version, bool)):
-        raise HistoryError(f"line {call.line}: {name} should be a whole number, but is {version!r}")
+        raise LineError(f"line {call.line}: {name} should be a whole number, but is {version!r}")
     return version
 
 
@@ -132,7 +136,7 @@ def _write(call: Call) -> Operation | None:
 
 def _cas(call: Call) -> Operation | None:
     """Keep a failed cas if it has no error or a version error. Other errors prove nothing."""
-    if call.type == FAIL and call.error is not None and not refused_as(call, "badversion", "versionmismatch"):
+    if call.type == FAIL and call.error is not None and error_meaning(call) is not Meaning.MISMATCH:
         return None
     expected, value = version_in(call, call.extra_invoke, "expected_version"), call.argument
     if expected is None:
@@ -153,6 +157,7 @@ KINDS = (
             "versioned-register",
             {"read": _read, "sync-read": _read, "write": _write, "cas": _cas},
             fields=("version", "expected_version"),
+            negative_answers=ANSWERS,
         ),
         "the value of version 0",
     ),

@@ -17,6 +17,7 @@ from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of, refused_as
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
+from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.pairing import FAIL, OK, Call
 
 NODE_EXISTS, NO_NODE, BAD_VERSION = "NodeExists", "NoNode", "BadVersion"
@@ -139,6 +140,7 @@ KINDS = (
             {"create": _create, "set": _set, "delete": _delete, "get": _get, "close": _close},
             fields=("version", "expected_version", "session", "ephemeral"),
             repeating=("set",),
+            negative_answers=NegativeAnswers({"get": None}, {"set": "get", "delete": "get"}),
         ),
     ),
 )

@@ -29,12 +29,7 @@ from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 NAME = "zones"
 
 
-def decide(
-    operations: Iterable[Operation],
-    initial: Any,
-    nil_proves_nothing: bool,
-    spend: Spend,
-) -> PartOutcome | None:
+def decide(operations: Iterable[Operation], initial: Any, spend: Spend) -> PartOutcome | None:
     """Check the reads, writes and compare-and-sets of a register that starts with `initial`."""
     values: dict[Any, Value] = {initial: Value(initial, None)}
     reads: list[Operation] = []
@@ -42,7 +37,7 @@ def decide(
     refused: list[Operation] = []
     for operation in paced(operations, spend):
         if operation.f == "read":
-            if operation.ret is not None and not (nil_proves_nothing and operation.result is None):
+            if operation.ret is not None:
                 reads.append(operation)
             continue
         if operation.f == "write":

@@ -15,7 +15,7 @@ An exception from a call means:
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Any, NamedTuple
 
@@ -31,7 +31,7 @@ from fencepost.checkers.linearizability import (
     evidence_of,
     linearizable,
 )
-from fencepost.checkers.linearizability.models import Register, make_model
+from fencepost.checkers.linearizability.models import make_model
 from fencepost.harness.property.examples import defer, desire, note_tested, warn_of
 from fencepost.harness.property.untraced import untraced
 from fencepost.histories.escaping import printable
@@ -265,9 +265,7 @@ class Recording:
 
 
 def _model(model: str | Model, initial: Any) -> Model:
-    """In a history file a read of nil may be a missing answer. Here it is what `invoke` returned, so it is checked."""
-    made = make_model(model, initial) if isinstance(model, str) else model
-    return replace(made, nil_reads="literal") if isinstance(made, Register) else made
+    return make_model(model, initial) if isinstance(model, str) else model
 
 
 class CallOutcome(NamedTuple):

@@ -253,7 +253,7 @@ def test_versions_give_the_order_even_of_equal_values() -> None:
     ("name", "scripts", "says"),
     [
         ("sequential", {"p": [("write", 1), ("write", 2)]}, "no read or compare-and-set returned"),
-        ("sequential", {"p": [("write", 1)], "q": [("read", None)]}, "no read saw any write"),
+        ("sequential", {"p": [("write", 1)], "q": [("read", None)]}, "found nothing, but the initial value is 0"),
         ("monotonic-reads", {"p": [("write", 1)], "q": [("read", 1)]}, "no process read a key twice"),
         ("monotonic-reads", {"p": [("write", 1, FAIL)], "q": [("read", 0), ("read", 0)]}, "no write succeeded"),
         ("read-your-writes", {"p": [("write", 1)], "q": [("read", 1), ("read", 1)]}, "after it wrote it"),

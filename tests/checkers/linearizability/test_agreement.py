@@ -48,7 +48,7 @@ _WRITE = st.tuples(st.just("write"), _VALUE, st.none())
 #: The possible operations of each model: (f, argument, result). A crashed operation has no result.
 KINDS: list[tuple[Model, st.SearchStrategy[tuple[str, Any, Any]]]] = [
     (HintedRegister(), st.one_of(_READ, _WRITE, _CAS)),
-    (models.Register("etcd", 0, cas=True, nil_reads="literal"), st.one_of(_READ, _WRITE, _CAS)),
+    (models.Register("etcd", 0, cas=True), st.one_of(_READ, _WRITE, _CAS)),
     (
         Counter(),
         st.one_of(

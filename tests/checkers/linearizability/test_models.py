@@ -21,7 +21,7 @@ Step = tuple[Any, ...]
 EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
     "register": (
         0,
-        [("read", None, 0), ("write", 1, None), ("read", None, 1), ("read", None, None)],
+        [("read", None, 0), ("write", 1, None), ("read", None, 1)],
         [("write", 1, None), ("read", None, 0)],
         "read 0 but the register holds 1",
     ),
@@ -98,7 +98,7 @@ EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
         [
             ("txn", (("write", "x", 1), ("read", "y", 0)), None),
             ("txn", (("r", "x", 1),), None),
-            ("txn", (("w", "y", 2), ("r", "y", 2), ("r", "x", None)), None),
+            ("txn", (("w", "y", 2), ("r", "y", 2), ("r", "z", None)), None),
         ],
         [("txn", (("write", "x", 1),), None), ("txn", (("read", "y", 0), ("read", "x", 0)), None)],
         "read 0 from 'x', which holds 1",
@@ -489,10 +489,10 @@ def test_the_value_of_an_ok_completes_the_invocations(invoked: object, completed
     assert read("register", ("invoke", "write", invoked), ("info", "write", None)) == [("write", invoked, None, True)]
 
 
-def test_nil_is_anything_to_knossos_and_a_value_to_porcupine() -> None:
+@pytest.mark.parametrize("name", ["register", "cas-register", "etcd"])
+def test_nil_is_a_value(name: str) -> None:
     history = [Operation(0, 1, "write", 1), Operation(2, 3, "read", None, None)]
-    assert linearizable(history, make_model("cas-register")).verdict == "valid"
-    assert linearizable(history, make_model("etcd")).verdict == "invalid"
+    assert linearizable(history, make_model(name)).verdict == "invalid"
 
 
 def test_versions_are_fields_and_only_a_bad_version_refuses() -> None:

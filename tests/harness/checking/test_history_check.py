@@ -35,8 +35,8 @@ def path(tmp_path: Path) -> Path:
         ([op("write", [1, 5]), op("write", [2, 6]), op("read", [1, None], [1, 5])], "valid", "key by key"),
         ([op("cas", [1, [None, 5]]), op("cas", [2, [None, 6]]), op("write", [1, 7])], "valid", "key by key"),
         ([WRITE], "unknown", "no answer could have contradicted the model"),
-        ([WRITE, op("read")], "unknown", "every read returned nil"),
-        ([op("write", 5, type_="fail"), op("read")], "unknown", "every read returned nil"),
+        ([WRITE, op("read")], "invalid", "read None but the register holds"),
+        ([op("write", 5, type_="fail"), op("read")], "unknown", "no read saw any write"),
         ([WRITE, op("read", type_="info")], "unknown", "no read ever returned"),
         ([op("read", type_="fail")], "unknown", "no operation ever returned"),
         ([[{"process": "nemesis", "type": "info", "f": "kill"}]], "unknown", "the history has no client operations"),
@@ -87,7 +87,9 @@ def test_all_that_is_left_out_is_counted(path: Path) -> None:
             )
         )
     )
-    result = check_history(path, "register", only=("read", "write"), functions={"ping": "ignore"})
+    result = check_history(
+        path, "register", only=("read", "write"), functions={"ping": "ignore"}, options=["negative_answers=ignore"]
+    )
     assert result.data["evidence"] == {
         "checked": {"answers": 1},
         "gaps": [],

@@ -30,7 +30,7 @@ def test_repeated_options_and_mappings(tmp_path: Path, options: Any, verdict: st
 
 
 @pytest.mark.parametrize("nothing", [{"Value": 0, "Found": False}, {"Err": "ErrNoKey"}, {"Value": 0, "Ok": False}])
-@pytest.mark.parametrize(("place", "verdicts"), [(0, ["valid", "valid"]), (2, ["unknown", "invalid"])])
+@pytest.mark.parametrize(("place", "verdicts"), [(0, ["valid", "valid"]), (2, ["invalid", "invalid"])])
 def test_not_found_after_a_write_is_not_valid(tmp_path: Path, nothing: Fields, place: int, verdicts: list[str]) -> None:
     steps: list[tuple[Fields, Fields]] = [({"Op": "write", "Value": 1}, {}), ({"Op": "read"}, {"Value": 1})]
     steps.insert(place, ({"Op": "read"}, nothing))
