@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.signalled import Signalled
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
@@ -45,6 +46,8 @@ class Course:
     scenarios: list[tuple[str, range]] = field(default_factory=list)
     #: The indexes of the faults that the caller knows were skipped.
     refused: set[int] = field(default_factory=set)
+    #: What the faults for its processes have done. None if Fencepost has not started it.
+    signalled: list[Signalled] | None = None
     #: Why the run cannot be valid, apart from what its history shows.
     gaps: list[Gap] = field(default_factory=list)
     #: What the verdict should mention without depending on it.

@@ -8,17 +8,18 @@ import signal
 import subprocess
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.harness.application.cluster_server import ClusterServer
 from fencepost.harness.application.output_tail import STDOUT, Guard, last_lines
+from fencepost.harness.application.signalled import Miss, Signalled, is_process_fault
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
 #: After SIGTERM, a process has this long to end.
-_STOP_S = 10
+STOP_S = 10
 RUN_DIR = "FENCEPOST_RUN_DIR"
 _HOST_EVENTS = ("node-started", "node-stopped", "node-paused", "node-resumed")
 #: With this trap, a shell that gets SIGTERM waits for its program, which can then end cleanly.
@@ -58,7 +59,10 @@ class Process(Protocol):
 
 @dataclass(slots=True)
 class Instance:
-    """is_up, is_paused: the state of its host. is_killed: a fault has killed its process, or has asked it to end."""
+    """is_up, is_paused: the state of its host. is_killed: a fault has killed its process, or has asked it to end.
+
+    fault: the last fault for its process. stop: the `shutdown` that has sent SIGTERM, until that fault ends.
+    """
 
     number: int
     is_up: bool
@@ -69,12 +73,19 @@ class Instance:
     starts: int = 0
     started_s: float = 0.0
     failures: int = 0
+    fault: Signalled | None = None
+    stop: Signalled | None = None
+
+    @property
+    def is_running(self) -> bool:
+        """Whether its process has not ended."""
+        return self.process is not None and self.process.poll() is None
 
 
 class Supervisor(ABC):
     """Runs the first `number` instances. No process is left after `close`.
 
-    failures: how they failed, a line each. missed: the faults that found no process. kills: those that ended one.
+    failures: how they failed, a line each.
     variables: further ones for the environment.
     has_ended: an instance has failed, or all that were started have ended by themselves.
     """
@@ -82,8 +93,7 @@ class Supervisor(ABC):
     def __init__(self, server: ClusterServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
         self._server, self._command, self._variables = server, command, variables
         self.failures: list[str] = []
-        self.missed: list[str] = []
-        self.kills = 0
+        self._signalled: list[Signalled] = []
         self._is_closing = self.has_ended = False
         with server.locked() as execution:
             self._instances = {
@@ -96,6 +106,10 @@ class Supervisor(ABC):
     def restarts(self) -> int:
         """How often an instance was started again."""
         return sum(max(0, instance.starts - 1) for instance in self._instances.values())
+
+    def signalled(self) -> list[Signalled]:
+        """Return what has become of the faults that were to kill, stop or pause the processes."""
+        return [replace(fault) for fault in self._signalled]
 
     @property
     @abstractmethod
@@ -137,17 +151,14 @@ class Supervisor(ABC):
 
     def _on_event(self, event: Event) -> None:
         """Called in the cluster's thread, which holds its lock."""
+        if is_process_fault(event) and not self._is_closing:
+            for node in self._instances.keys() & event.nodes:
+                self._note_fault(self._instances[node], event)
         is_shutdown = event.type == FAULT and event.f == "shutdown" and event.error is None
         instance = self._instances.get(event.node or 0) if is_shutdown or event.f in _HOST_EVENTS else None
         if instance is None or self._is_closing:
             return
-        is_running = instance.process is not None and instance.process.poll() is None
-        if (
-            event.f not in ("node-started", "node-resumed")
-            and instance.starts
-            and not (is_running or instance.is_killed)
-        ):
-            self.missed.append(f"instance {instance.number} had ended before its fault")
+        is_running = instance.is_running
         if event.f in ("node-paused", "node-resumed"):
             instance.is_paused = event.f == "node-paused"
             number = signal.SIGSTOP if instance.is_paused else signal.SIGCONT
@@ -155,10 +166,16 @@ class Supervisor(ABC):
             instance.is_up = event.f == "node-started"
             instance.is_paused &= is_shutdown
             instance.is_killed |= is_running and not instance.is_up
-            self.kills += is_running and not instance.is_up
+            instance.stop = instance.fault if is_shutdown and is_running else None
             number = signal.SIGTERM if is_shutdown else signal.SIGKILL
         if is_running and event.f != "node-started":
             self._signal(instance, number)
+
+    def _note_fault(self, instance: Instance, event: Event) -> None:
+        """An instance that is about to start again after a fault counts as hit, because the new fault delays that."""
+        has_process = instance.is_running or instance.is_killed
+        instance.fault = Signalled(event.index, instance.number, None if has_process else Miss.NO_PROCESS)
+        self._signalled.append(instance.fault)
 
     def _look(self) -> None:
         """Note the processes that have ended, and start those that are due."""
@@ -216,7 +233,7 @@ class Supervisor(ABC):
         instances = self._instances.values()
         for instance in instances:
             self._signal(instance, signal.SIGTERM, signal.SIGCONT)
-        deadline = self._server.monotonic_s() + _STOP_S
+        deadline = self._server.monotonic_s() + STOP_S
         for instance in instances:
             if instance.process is not None:
                 with contextlib.suppress(subprocess.TimeoutExpired):
@@ -225,6 +242,8 @@ class Supervisor(ABC):
                         instance.is_killed or self.failures
                     ):
                         self.failures.append(_failure(instance, code))
+                if instance.stop is not None and instance.is_running:
+                    instance.stop.miss = Miss.IGNORED
                 self._signal(instance, signal.SIGKILL)
                 instance.process.wait()
                 instance.process = None

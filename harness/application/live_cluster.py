@@ -15,7 +15,7 @@ from fencepost.harness.application.control import routes_of
 from fencepost.harness.application.control_port import ControlPort
 from fencepost.harness.application.course import Course, Outputs
 from fencepost.harness.application.instances import RUN_DIR, Command, Supervisor
-from fencepost.harness.application.missed_faults import missed_kills, why_not_connected
+from fencepost.harness.application.missed_faults import why_not_connected
 from fencepost.harness.application.output_tail import LINES
 from fencepost.harness.application.real_supervisor import RealSupervisor
 from fencepost.harness.application.scenarios import SCENARIOS, Occurrence
@@ -156,6 +156,7 @@ class LiveCluster:
 
     def new_supervisor(self, command: Command, instances: int) -> Supervisor:
         """Return a supervisor for the first instances, not yet started."""
+        assert isinstance(self.server, WireServer)
         return RealSupervisor(self.server, command, instances, self.variables)
 
     def _serving_commands(self) -> contextlib.AbstractContextManager[str]:
@@ -422,9 +423,8 @@ class LiveCluster:
             self._note_requests(course, execution)
 
     def _note_processes(self, course: Course, supervisor: Supervisor) -> None:
-        has_asked = "requested_faults" in self.server.execution.header
         course.note_failures(supervisor.failures)
-        course.gaps += [Gap(GapKind.FAULT_MISSED, message) for message in supervisor.missed if has_asked]
+        course.signalled = [*(course.signalled or ()), *supervisor.signalled()]
         course.restarts += supervisor.restarts
 
     def _note_requests(self, course: Course, execution: WireExecution) -> None:
@@ -439,8 +439,6 @@ class LiveCluster:
             course.not_connected = why if self.has_processes or course.failures else None
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
-        elif not any(supervisor.kills for supervisor in self._supervisors):
-            gaps += missed_kills(execution, course)
         if (why := load.why_cluster_was_late(execution, course, self.server.lag)) is not None:
             course.doubt = why
             gaps.append(Gap(GapKind.LATE_CLUSTER, why))

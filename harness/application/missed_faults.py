@@ -6,14 +6,14 @@ from typing import Any
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.application.course import Course
+from fencepost.harness.application.missed_processes import idle_scenarios, missed_processes
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.harness.application.security import why_shut_out
 from fencepost.harness.application.topic_access import partitions_so_far
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
-from fencepost.histories.event import FAULT, INVOKE
 from fencepost.histories.suggestions import nearest
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppProduce, EndedEarly
+from fencepost.histories.vocabulary import EndedEarly
 
 
 def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], list[Gap]]:
@@ -30,11 +30,7 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     reasons = [f"the scenario {name} did not happen: the application must {SCENARIOS[name].needs}" for name in missed]
     if why_shut_out(execution, course.used_apis):
         reasons.clear()  # that is the reason, and has its own gap
-    reasons += [
-        f"the scenario {name} did not kill the Kafka client, which went on; start the client's own process"
-        for name, indexes in course.scenarios
-        if SCENARIOS[name].kills and faults[indexes[0]]["kind"] == "kill" and _has_survived(execution, indexes[0])
-    ]
+    reasons += missed_processes(execution, course)
     others = (unmet & injected).difference(*(indexes for _, indexes in course.scenarios))
     reasons += [f"fault {index} never reached its until" for index in sorted(others) if "draws" not in faults[index]]
     reasons += [
@@ -47,6 +43,7 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
             "all faults had ended before the application connected; let them last longer, or wait for a "
             "point such as application:working"
         )
+    missed += sorted(idle_scenarios(execution, course).difference(missed))
     return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
 
 
@@ -76,36 +73,6 @@ def why_not_connected(execution: WireExecution, course: Course, was_started: boo
         return f"the application had never connected by then{refused}"
     ended = "" if course.was_stopped else " ended, and had"
     return f"the application{ended} never connected{refused}; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"
-
-
-def missed_kills(execution: WireExecution, course: Course) -> list[Gap]:
-    """Return a gap for each scenario that has killed a host, in a run in which no process was killed."""
-    injected = injected_faults(execution.recorder.events)
-    return [
-        Gap(GapKind.FAULT_MISSED, f"the scenario {name} killed nothing: no started process was running")
-        for name, indexes in course.scenarios
-        if SCENARIOS[name].kills and indexes[0] in injected
-    ]
-
-
-def _has_survived(execution: WireExecution, fault: int) -> bool:
-    """Whether the member or the producer whose request triggered a kill has sent another one under the same id."""
-    events, hosts = execution.recorder.events, [host.node_id for host in execution.hosts]
-    kill = next((event for event in events if event.type == FAULT and fault in injected_faults([event])), None)
-    if kill is None:
-        return False
-    requests = [event for event in events if event.type == INVOKE and isinstance(event, AppProduce | AppCommit)]
-    # The feed and the other instances go on, and one of them may have sent the last request before the kill.
-    requests = [one for one in requests if one.client_id != OWN_CLIENT_ID and hosts[one.instance] == kill.node]
-    before = [event for event in requests if event.index < kill.index]
-    client = _client_of(before[-1]) if before else None
-    return client is not None and any(_client_of(event) == client for event in requests[len(before) :])
-
-
-def _client_of(request: AppProduce | AppCommit) -> str | int | None:
-    """Return an id that a new process cannot have. A transactional id keeps its producer id."""
-    own_id = request.producer[0] if request.producer and request.transactional_id is None else None
-    return (isinstance(request, AppCommit) and request.member) or own_id
 
 
 def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:

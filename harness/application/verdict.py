@@ -14,6 +14,7 @@ from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.harness.application import summary
 from fencepost.harness.application.course import Course, Outputs, final_header
 from fencepost.harness.application.missed_faults import missed_faults
+from fencepost.harness.application.missed_processes import process_notes
 from fencepost.harness.application.python_terms import in_python_terms
 from fencepost.harness.application.records import disagreement, keys_of, outputs_of
 from fencepost.harness.report.writing import CheckedRun, write_report
@@ -204,6 +205,7 @@ def check_application(
             *execution.gateway.refusals(),
             *(() if run else execution.gateway.denials.lines),
             *course.notes,
+            *process_notes(execution, course),
             *(note for note in own.notes if note not in own.gaps),
         ],
         "refusals": execution.gateway.refusals(),

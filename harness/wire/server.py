@@ -15,7 +15,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Self
+from typing import Any, Protocol, Self
 
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
@@ -57,8 +57,17 @@ class _Client:
     number: int
     socket: socket.socket
     tls: TlsConnection | None
+    #: None for a connection on which Fencepost writes.
+    instance: int | None
     unsent: bytearray = field(default_factory=bytearray)
     is_closing: bool = False
+
+
+class SocketWatcher(Protocol):
+    """Sees the sockets of one instance's clients. It is called with the cluster's lock."""
+
+    def on_connection(self, connection: socket.socket) -> None: ...
+    def on_data(self, connection: socket.socket) -> None: ...
 
 
 class WireServer:
@@ -68,6 +77,7 @@ class WireServer:
     host: the address to listen on. advertised_host: the one that clients are given, if it differs.
     port: the first of consecutive ports, one for each instance and broker; 0 takes free ones.
     authority: set it before `start` to make clients use TLS.
+    watchers: by instance. They do not see Fencepost's own connections.
     error: the exception that stopped the cluster, if any. It is a bug in Fencepost.
     Raises InputError if the cluster cannot start or listen.
     """
@@ -81,6 +91,7 @@ class WireServer:
         self.lag = Lag()
         self.error: Exception | None = None
         self.authority: Authority | None = None
+        self.watchers: dict[int | None, list[SocketWatcher]] = {}
         self._output = self.execution.gateway.output = list[tuple[int, bytes | None]]()
         self._host, self._first_port, self._advertised_host = host, port, advertised_host or host
         self._selector = selectors.DefaultSelector()
@@ -143,8 +154,13 @@ class WireServer:
             if self._is_stopping or self.error is not None or execution.refuses(instance, broker_id):
                 raise ConnectionRefusedError(f"broker {broker_id} does not listen")
             ours, theirs = socket.socketpair()
-            execution.trust(self._add_client(theirs, self._ports[instance, broker_id], None))
+            execution.trust(self._add_client(theirs, self._ports[instance, broker_id], None, is_own=True))
         return ours
+
+    def sockets_of(self, instance: int) -> list[socket.socket]:
+        """Return the cluster's end of each connection of an instance, without Fencepost's own."""
+        with self._lock:
+            return [client.socket for client in self._clients.values() if client.instance == instance]
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[WireExecution]:
@@ -347,10 +363,16 @@ class WireServer:
             accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._add_client(accepted, port, None if self.authority is None else TlsConnection(self.authority))
 
-    def _add_client(self, connected: socket.socket, port: _Port, tls: TlsConnection | None) -> int:
+    def _add_client(
+        self, connected: socket.socket, port: _Port, tls: TlsConnection | None, is_own: bool = False
+    ) -> int:
         connected.setblocking(False)
         self._accepted += 1
-        client = self._clients[self._accepted] = _Client(self._accepted, connected, tls)
+        client = self._clients[self._accepted] = _Client(
+            self._accepted, connected, tls, None if is_own else port.instance
+        )
+        for watcher in self.watchers.get(client.instance, ()):
+            watcher.on_connection(connected)
         self._selector.register(connected, selectors.EVENT_READ, client)
         self.execution.take(Kind.OPEN, client.number, [port.instance, port.broker_id])
         return client.number
@@ -362,6 +384,9 @@ class WireServer:
             return
         except OSError:
             data = b""
+        if data:
+            for watcher in self.watchers.get(client.instance, ()):
+                watcher.on_data(client.socket)
         if not data:
             if client.tls is not None and client.tls.is_shaking_hands:
                 self.execution.context.shut_out[ABANDONED] = None

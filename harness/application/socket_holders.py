@@ -1,0 +1,149 @@
+"""Finds the process at the other end of a client's connection. Only Linux shows other processes than our own."""
+
+import contextlib
+import errno
+import os
+import socket
+import stat
+from enum import Enum, auto
+from pathlib import Path
+from typing import NamedTuple
+
+PROC = Path("/proc")
+_ESTABLISHED = "01"
+
+
+class Holder(Enum):
+    """Who has a connection, as seen from one instance of a program."""
+
+    #: A process in the instance's process group, which gets the signals of its faults.
+    GROUP = auto()
+    #: Fencepost's own process, which may run a test with its clients, or another program that it has started.
+    TEST = auto()
+    #: Any other process, such as one in another session or in a container.
+    OUTSIDE = auto()
+    #: The connection is closing, so its process cannot be found any more.
+    GONE = auto()
+    #: The system does not say.
+    UNKNOWN = auto()
+
+
+class _End(NamedTuple):
+    """One end of a TCP connection. link: the target of a file descriptor for it."""
+
+    is_established: bool
+    user: int
+    link: str
+
+
+def holder_of(connection: socket.socket, group: int, mark: bytes) -> Holder:
+    """Return who has the other end. mark: the variable that the program's processes have in their environment."""
+    try:
+        ours, theirs = connection.getsockname()[1], connection.getpeername()[1]
+        if not (PROC / "net/tcp").exists():
+            return Holder.TEST if _is_in_this_process(theirs, ours) else Holder.UNKNOWN
+        ends = _ends()
+        if (theirs, ours) not in ends:
+            ends |= _ends()  # a table that changes while it is read can omit a row
+        if (ours, theirs) not in ends or not ends[ours, theirs].is_established:
+            return Holder.GONE
+        end = ends.get((theirs, ours))
+        return Holder.OUTSIDE if end is None else _holder_of_end(end, group, mark)
+    except OSError as error:
+        return Holder.GONE if error.errno == errno.ENOTCONN else Holder.UNKNOWN
+
+
+def is_group_alive(group: int) -> bool:
+    """Return whether a process of the group may still have open files."""
+    try:
+        os.killpg(group, 0)
+    except OSError:
+        return False
+    if not PROC.exists():
+        return True
+    for pid in _members(group):
+        with contextlib.suppress(OSError):
+            if any(_status(task)[0] != "Z" for task in (PROC / f"{pid}/task").iterdir()):
+                return True
+    return False
+
+
+def _holder_of_end(end: _End, group: int, mark: bytes) -> Holder:
+    """Raises PermissionError if a process of the group hides its files."""
+    if any(_has_open(pid, end.link) for pid in _members(group)):
+        return Holder.GROUP
+    for pid in (os.getpid(), *_processes()):
+        with contextlib.suppress(OSError):
+            if _has_open(pid, end.link):
+                return _holder_of_process(pid, group, mark)
+    # A process of the same user would have been found, unless it is exiting.
+    return Holder.OUTSIDE if end.is_established and end.user != os.geteuid() else Holder.GONE
+
+
+def _holder_of_process(pid: int, group: int, mark: bytes) -> Holder:
+    if os.getpgid(pid) == group:
+        return Holder.GROUP
+    while pid != os.getpid():
+        try:
+            if pid <= 1 or mark in (PROC / f"{pid}/environ").read_bytes().split(b"\0"):
+                return Holder.OUTSIDE
+        except PermissionError:
+            return Holder.OUTSIDE
+        pid = int(_status(PROC / str(pid))[1])
+    return Holder.TEST
+
+
+def _ends() -> dict[tuple[int, int], _End]:
+    """Return the ends of this host's connections, by local and remote port."""
+    ends = {}
+    for table in (PROC / "net/tcp", PROC / "net/tcp6"):
+        with contextlib.suppress(FileNotFoundError):
+            for line in table.read_text().splitlines()[1:]:
+                _, local, remote, state, _, _, _, user, _, inode, *_ = line.split()
+                ports = int(local.rpartition(":")[2], 16), int(remote.rpartition(":")[2], 16)
+                if state == _ESTABLISHED or ports not in ends:
+                    ends[ports] = _End(state == _ESTABLISHED, int(user), f"socket:[{inode}]")
+    return ends
+
+
+def _processes() -> list[int]:
+    return [int(path.name) for path in PROC.iterdir() if path.name.isdigit()]
+
+
+def _members(group: int) -> list[int]:
+    members = []
+    for pid in _processes():
+        with contextlib.suppress(OSError):
+            if os.getpgid(pid) == group:
+                members.append(pid)
+    return members
+
+
+def _status(task: Path) -> list[str]:
+    """Return the state of a process or a thread, its parent's id, and further fields."""
+    return (task / "stat").read_text(errors="replace").rpartition(")")[2].split()
+
+
+def _has_open(pid: int, link: str) -> bool:
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        if _status(PROC / str(pid))[0] == "Z":
+            return False
+        for descriptor in (PROC / f"{pid}/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                if str(descriptor.readlink()) == link:
+                    return True
+    return False
+
+
+def _is_in_this_process(local_port: int, remote_port: int) -> bool:
+    if socket.getdefaulttimeout() is not None:
+        return False  # a new socket object would make the test's socket non-blocking
+    for path in Path("/dev/fd").iterdir():
+        with contextlib.suppress(OSError):
+            if not stat.S_ISSOCK(os.fstat(int(path.name)).st_mode):
+                continue
+            with socket.socket(fileno=os.dup(int(path.name))) as one:
+                is_tcp = one.family in (socket.AF_INET, socket.AF_INET6)
+                if is_tcp and (one.getsockname()[1], one.getpeername()[1]) == (local_port, remote_port):
+                    return True
+    return False
