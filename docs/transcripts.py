@@ -71,6 +71,8 @@ def in_shell(command: str, folder: Path) -> tuple[int, str]:
     """Run a command line as on a terminal of 80 columns. Standard error counts only if nothing else is printed."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     variables = {**os.environ, "PATH": path, "COLUMNS": "80", "PYTHONHASHSEED": "0"}
+    # Hypothesis does not shrink every failure to the same example.
+    variables["PYTEST_ADDOPTS"] = "--hypothesis-seed=1"
     done = subprocess.run(
         command, shell=True, cwd=folder, env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True
     )
