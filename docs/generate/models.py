@@ -23,7 +23,11 @@ _DETAILS = {
         "`tests/robustness/model/deterministic.go`."
     ),
     "multi-register": "A `txn` is a list of `[read|write, register, value]` steps, applied in order.",
-    "reentrant-lock": "The owner is the value, or else the process.",
+    "reentrant-lock": (
+        "The owner is the field `owner`, or else the value, or else the process. If processes share a lock only "
+        "because they give the same value, the verdict is UNKNOWN: add `--field value=key` if the value names the "
+        "lock, or `--field value=owner`."
+    ),
     "semaphore": "Any client may release, but never more permits than are held.",
     "counter": "add-and-get returns the value after; get-and-add the value before.",
     "set": "An add or remove may return whether it changed the set.",

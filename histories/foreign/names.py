@@ -18,7 +18,7 @@ A field can be read as:
 - `applied`: true or "ok" took effect, false or "rejected" did not, other words are indeterminate
 - `found`: false if the read found nothing
 - `unknown`: true or any text if the operation is indeterminate
-- a model's `version`, `expected_version`, `offset`, `generation`, `session`, `ephemeral`, `final?`
+- a model's `version`, `expected_version`, `offset`, `generation`, `session`, `ephemeral`, `owner`, `final?`
 """
 
 import re
@@ -51,6 +51,7 @@ TARGETS = (
     "found",
     "unknown",
     *MODEL_FIELDS,
+    "owner",
     IGNORE,
 )
 INPUT, OUTPUT = "input", "output"

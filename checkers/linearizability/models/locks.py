@@ -16,6 +16,7 @@ from typing import Any
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.effects import NEVER_POSSIBLE, REFUSED, SAME, Effect, EffectModel
 from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
+from fencepost.checkers.linearizability.models.lock_values import OWNER, doubt_owners, doubt_unread_values, owner_of
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.pairing import FAIL, Call
@@ -86,10 +87,7 @@ def _anonymous(call: Call) -> Operation | None:
 
 
 def _owned(call: Call) -> Operation | None:
-    """Read an operation whose value is the owner. If the value is nil, the process is the owner."""
-    if call.type == FAIL:
-        return None
-    return operation_of(call, call.process if call.argument is None else call.argument)
+    return None if call.type == FAIL else operation_of(call, owner_of(call))
 
 
 KINDS = (
@@ -97,12 +95,12 @@ KINDS = (
         "mutex",
         "a lock without an owner: acquire, release (as in Knossos)",
         make_mutex,
-        Reader("mutex", {"acquire": _anonymous, "release": _anonymous}),
+        Reader("mutex", {"acquire": _anonymous, "release": _anonymous}, doubt=doubt_unread_values),
     ),
     ModelKind(
         "reentrant-lock",
         "a lock that its holder may acquire again and must release as often",
         make_reentrant_lock,
-        Reader("reentrant-lock", {"acquire": _owned, "release": _owned}),
+        Reader("reentrant-lock", {"acquire": _owned, "release": _owned}, fields=(OWNER,), doubt=doubt_owners),
     ),
 )

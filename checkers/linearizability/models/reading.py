@@ -34,6 +34,7 @@ class Reader:
     repeating: functions whose completion repeats the argument, in addition to `REPEATING`.
     validate: raises HistoryError if the calls do not fit together.
     negative_answers: the negative answers that the model understands, if there are any.
+    doubt: adds notes and gaps for calls that can be read in more than one way.
     """
 
     model: str
@@ -42,6 +43,7 @@ class Reader:
     repeating: tuple[str, ...] = ()
     validate: Callable[[Sequence[Call]], None] | None = None
     negative_answers: NegativeAnswers | None = None
+    doubt: Callable[[Sequence[Call], ReadContext], None] | None = None
 
     def __call__(self, calls: Iterable[Call]) -> Recorded:
         """Return the operations. Raises HistoryError for calls that the model does not support."""
@@ -58,17 +60,19 @@ class Reader:
         if self.validate is not None:
             self.validate(calls)
         operations = Recorded()
+        earlier = len(reading.gaps)
         if self.negative_answers is not None:
-            earlier = len(reading.gaps)
             calls = self.negative_answers.read(calls, reading)
-            operations.gaps = reading.gaps[earlier:]
+        if self.doubt is not None:
+            self.doubt(calls, reading)
+        operations.gaps = reading.gaps[earlier:]
         for call in paced(calls, reading.spend):
             operation = self.functions[call.f](call)
             if operation is None:
                 operations.failed.append(call.f)
             else:
                 operations.append(operation)
-                if call.argument and operation.argument is None and call.argument != call.result:
+                if operation.argument is None and call.argument and hashable(call.argument) != operation.result:
                     reading.left_out[f"arguments of {call.f}"] += 1
         return operations
 
