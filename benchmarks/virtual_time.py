@@ -13,9 +13,9 @@ import sys
 import time
 from collections.abc import Sequence
 
-from fencepost.harness.application import real_time
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.plan import Plan, Run
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.running import real_time
+from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.virtual.launch import close_fork_servers
 from fencepost.harness.virtual.virtual_time import in_virtual_time

@@ -3,7 +3,7 @@
 from unittest.mock import Mock
 
 from docs.generate.markdown import from_docstring, module_texts, page
-from fencepost.harness.application.control import routes_of
+from fencepost.harness.application.cluster.control import routes_of
 
 
 def render() -> str:
@@ -17,5 +17,5 @@ def render() -> str:
         "With these HTTP requests, [a test in any language](../how-to/test-from-any-language.md) steers the cluster.",
         *parts,
         "## Errors and limits",
-        module_texts("fencepost.harness.application", "control_port"),
+        module_texts("fencepost.harness.application.cluster", "control_port"),
     )

@@ -1,5 +1,5 @@
 """Tests a user's own application against a simulated cluster that speaks Kafka's wire protocol.
 
-`live_cluster` is the cluster with its faults and its verdict. `fencepost exec`, `fencepost cluster` and the pytest
-fixture all use it. `scenarios` has its shipped faults, and `instances` runs the application's processes.
+`deployment` says what is asked. `running` performs it with a `cluster` and the application's `processes`.
+`results` gives the verdict, and `shrinking` makes a failure smaller.
 """

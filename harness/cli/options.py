@@ -17,7 +17,7 @@ from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
-    from fencepost.harness.application.security import Users
+    from fencepost.harness.application.deployment.security import Users
     from fencepost.harness.runtime.pool import MakePool
 
 Command = TypeVar("Command", bound=Callable[..., Any])
@@ -106,7 +106,7 @@ BUG = Option(
 def _users(context: click.Context, parameter: click.Parameter, texts: tuple[str, ...]) -> "Users | tuple[()]":
     if not texts or context.resilient_parsing:
         return ()
-    from fencepost.harness.application.security import read_users
+    from fencepost.harness.application.deployment.security import read_users
 
     return read_users(texts)
 

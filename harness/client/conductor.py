@@ -15,7 +15,7 @@ from fencepost.checkers.kafka.client_library.reports import Reports
 from fencepost.checkers.kafka.client_library.rules import Role
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
-from fencepost.harness.application.course import Course, running_facts
+from fencepost.harness.application.deployment.course import Course, running_facts
 from fencepost.harness.client.protocol import Report, Translator
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.live_cluster import WATCH_S, LiveCluster
-from fencepost.harness.application.output_tail import PASSWORDS, printed_forms
+from fencepost.harness.application.cluster.live_cluster import WATCH_S, LiveCluster
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.processes.output_tail import PASSWORDS, printed_forms
 from fencepost.harness.client.jobs import Job, describing_job, jobs_of
 from fencepost.harness.client.protocol import Library, Line, ProtocolError
 

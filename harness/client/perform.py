@@ -9,12 +9,12 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES, Role
-from fencepost.harness.application.feed import Feeder
-from fencepost.harness.application.live_cluster import LiveCluster
-from fencepost.harness.application.plan import Feed, Plan, Run
-from fencepost.harness.application.series import NO_FAULTS
-from fencepost.harness.application.summary import without_checker
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.results.summary import without_checker
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.feed import Feeder
+from fencepost.harness.application.running.plan import Feed, Plan, Run
+from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.client.evidence import Evidence

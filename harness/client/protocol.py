@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.client_library.rules import Feature
-from fencepost.harness.application.output_tail import last_lines
+from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.histories import vocabulary as events
 

@@ -22,7 +22,7 @@ from fencepost.harness.property.context import Desirable, FencepostWarning, cont
 
 if TYPE_CHECKING:
     from fencepost.checkers.core.decision import Evidence
-    from fencepost.harness.application.live_cluster import LiveCluster
+    from fencepost.harness.application.cluster.live_cluster import LiveCluster
     from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
     from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 
@@ -168,7 +168,7 @@ def _fail_for_unread(unread: list[Callable[[], str]], why: str) -> None:
 
 
 def _judge_live_cluster(live: "LiveCluster") -> None:
-    from fencepost.harness.application.python_terms import in_python_terms
+    from fencepost.harness.application.results.python_terms import in_python_terms
     from fencepost.harness.property.examples import warn_of
 
     for why in filter(None, [live.refusal, *live.unknown_topics]):
@@ -259,8 +259,8 @@ def cluster(fencepost_spec: Any) -> "ClusterUnderTest":
 @pytest.fixture
 def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
     """A running cluster for real Kafka clients, with `start(...)`, `inject(...)` and `assert_valid()`."""
-    from fencepost.harness.application.live_cluster import LiveCluster
-    from fencepost.harness.application.python_terms import in_python_terms
+    from fencepost.harness.application.cluster.live_cluster import LiveCluster
+    from fencepost.harness.application.results.python_terms import in_python_terms
     from fencepost.harness.property.examples import warn_of
     from fencepost.histories.errors import FencepostError
 

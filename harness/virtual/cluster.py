@@ -5,10 +5,10 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Self
 
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.live_cluster import LiveCluster
-from fencepost.harness.application.security import read_users
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.security import read_users
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.runs.output_lines import write_lines
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.virtual.forks import serving_copy

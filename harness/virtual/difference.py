@@ -7,8 +7,8 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import TypeVar
 
-from fencepost.harness.application.output_tail import without_secrets
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.processes.output_tail import without_secrets
+from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.runs.output_lines import MOST_LINES, Line, read_lines
 from fencepost.harness.runs.replay import first_difference, stored_results
 from fencepost.harness.wire.recording import Input, Kind, read_recording

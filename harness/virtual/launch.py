@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.harness.application.instances import start_program
+from fencepost.harness.application.processes.instances import start_program
 from fencepost.harness.virtual.guest.channel import FORK, REAP, VARIABLE, Channel
 from fencepost.histories.errors import InputError
 

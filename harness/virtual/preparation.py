@@ -9,11 +9,11 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.live_cluster import LiveCluster
-from fencepost.harness.application.plan import Run
-from fencepost.harness.application.real_time import run_setup
-from fencepost.harness.application.topic_access import NOW_MS, read_client_records
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.topic_access import NOW_MS, read_client_records
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.real_time import run_setup
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.virtual.launch import boot_variables
 from fencepost.harness.wire.codec.batches import ClientRecord

@@ -15,9 +15,9 @@ import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from fencepost.harness.application.output_tail import without_secrets
-from fencepost.harness.application.plan import Run
-from fencepost.harness.application.scenarios import Occurrence
+from fencepost.harness.application.deployment.scenarios import Occurrence
+from fencepost.harness.application.processes.output_tail import without_secrets
+from fencepost.harness.application.running.plan import Run
 from fencepost.harness.virtual.preparation import Prepared
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.spec import Topic

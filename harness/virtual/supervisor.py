@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 
-from fencepost.harness.application.instances import Command, Instance, Supervisor
-from fencepost.harness.application.output_tail import LINES, MAX_LINE_BYTES, STDERR, STDOUT, last_lines, show
+from fencepost.harness.application.processes.instances import Command, Instance, Supervisor
+from fencepost.harness.application.processes.output_tail import LINES, MAX_LINE_BYTES, STDERR, STDOUT, last_lines, show
 from fencepost.harness.runs.output_lines import MOST_LINES, Line
 from fencepost.harness.virtual.guest import channel
 from fencepost.harness.virtual.launch import Launch, why_not_python

@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.plan import Plan, Run, Time
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import Plan, Run, Time
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.virtual.cluster import KNOWN_SALT, VirtualCluster
 from fencepost.harness.virtual.difference import difference

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from fencepost.harness.application.instances import Command
+from fencepost.harness.application.processes.instances import Command
 from fencepost.harness.virtual.cluster import VirtualCluster
 from fencepost.harness.virtual.launch import launch_command
 from fencepost.harness.virtual.supervisor import Launcher

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from fencepost.harness.application.scenarios import SCENARIOS, Schedule
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedule
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.options import (
@@ -26,7 +26,7 @@ from fencepost.harness.text.plain import say
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
-    from fencepost.harness.application.plan import Plan
+    from fencepost.harness.application.running.plan import Plan
     from fencepost.harness.cli.commands.application_campaign import Report
     from fencepost.harness.schedules.schedule_file import GivenSchedule
 
@@ -155,10 +155,10 @@ def _refuse_misplaced_schedule(words: Sequence[str]) -> None:
 
 def plan_of(words: Sequence[str], options: dict[str, Any]) -> "Plan":
     """Return the plan that the options of `exec` describe, and put its schedules into them. Raises InputError."""
-    from fencepost.harness.application import real_time
-    from fencepost.harness.application.instances import Command
-    from fencepost.harness.application.output_tail import STDERR, STDOUT
-    from fencepost.harness.application.plan import Plan, read_feed
+    from fencepost.harness.application.processes.instances import Command
+    from fencepost.harness.application.processes.output_tail import STDERR, STDOUT
+    from fencepost.harness.application.running import real_time
+    from fencepost.harness.application.running.plan import Plan, read_feed
     from fencepost.harness.runtime.shell import ShellCommand
 
     if 0 in (options["duration"], options["timeout"]):
@@ -195,7 +195,7 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
     options: `campaign_options`, --seed and those of the verdict; `schedules` may have a list of `Schedule`.
     report: prints more about a campaign, or returns more of its JSON.
     """
-    from fencepost.harness.application.series import NO_FAULTS, Series
+    from fencepost.harness.application.running.series import NO_FAULTS, Series
     from fencepost.harness.cli.commands import application_campaign, application_output
     from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.terminal.junit import remove_junit
@@ -236,9 +236,9 @@ def cluster(**options: Any) -> int:
     """
     import json
 
-    from fencepost.harness.application.console import converse, refuse_crash
-    from fencepost.harness.application.live_cluster import LiveCluster
-    from fencepost.harness.application.series import Outcome
+    from fencepost.harness.application.cluster.console import converse, refuse_crash
+    from fencepost.harness.application.cluster.live_cluster import LiveCluster
+    from fencepost.harness.application.running.series import Outcome
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.terminal.junit import remove_junit
@@ -279,7 +279,7 @@ def cluster(**options: Any) -> int:
 
 def read_cluster(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any]]:
     """Return the schedules that the options name, and the arguments of `LiveCluster`. Raises InputError."""
-    from fencepost.harness.application.arguments import used_settings
+    from fencepost.harness.application.deployment.arguments import used_settings
     from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, named, read_configuration, shape_of
     from fencepost.harness.runs.store import check_store
 

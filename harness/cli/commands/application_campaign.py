@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application import summary
-from fencepost.harness.application.campaign import ApplicationSubject, applicable
-from fencepost.harness.application.generated_faults import application_kinds
-from fencepost.harness.application.plan import Plan
-from fencepost.harness.application.reduced import Reduced
-from fencepost.harness.application.reduction import reduce_failures
-from fencepost.harness.application.scenarios import Schedule
-from fencepost.harness.application.series import Outcome, Series
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.deployment.scenarios import Schedule
+from fencepost.harness.application.results import summary
+from fencepost.harness.application.results.reduced import Reduced
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.campaign import ApplicationSubject, applicable
+from fencepost.harness.application.running.generated_faults import application_kinds
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.series import Outcome, Series
+from fencepost.harness.application.shrinking.reduction import reduce_failures
 from fencepost.harness.cli.commands import application_output, campaign_output
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.options import refuse, remark

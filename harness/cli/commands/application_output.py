@@ -6,11 +6,11 @@ from functools import reduce
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.application import summary
-from fencepost.harness.application.plan import Plan
-from fencepost.harness.application.reduced import Reduced
-from fencepost.harness.application.reduction import Attempt, reduce_failure
-from fencepost.harness.application.series import NOT_APPLICABLE, Outcome
+from fencepost.harness.application.results import summary
+from fencepost.harness.application.results.reduced import Reduced
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.series import NOT_APPLICABLE, Outcome
+from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.terminal import junit, output
 from fencepost.harness.terminal.notes import shared_notes

@@ -55,7 +55,7 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     in the manual. The first failure is repeated and shrunk; in virtual time that of each rule, and without --runs and
     --time-limit the search ends at the third failing seed. --verbose lists every guarantee.
     """
-    from fencepost.harness.application.instances import Command
+    from fencepost.harness.application.processes.instances import Command
     from fencepost.harness.client import driver, perform
     from fencepost.harness.real.system.signals import interruptible
 

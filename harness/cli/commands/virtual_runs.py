@@ -10,11 +10,11 @@ from typing import Any
 
 import click
 
-from fencepost.harness.application import summary
-from fencepost.harness.application.exact_shrinking import began_us
-from fencepost.harness.application.plan import Plan
-from fencepost.harness.application.reduction import Attempt, reduce_failure
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.results import summary
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.shrinking.exact_shrinking import began_us
+from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
 from fencepost.harness.cli.commands.application_output import add_reduced, shrunk_data
 from fencepost.harness.cli.options import remark
 from fencepost.harness.real.system.signals import interruptible

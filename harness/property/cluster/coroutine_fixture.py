@@ -11,15 +11,15 @@ from typing import Any, Self
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import injected_faults
-from fencepost.harness.application import real_time
-from fencepost.harness.application.arguments import read_time_us
-from fencepost.harness.application.course import Verification
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.live_cluster import LiveCluster
-from fencepost.harness.application.plan import Plan, Run, Time
-from fencepost.harness.application.python_terms import in_python_terms
-from fencepost.harness.application.topic_access import Record, why_unknown
-from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.arguments import read_time_us
+from fencepost.harness.application.deployment.course import Verification
+from fencepost.harness.application.deployment.topic_access import Record, why_unknown
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.results.python_terms import in_python_terms
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running import real_time
+from fencepost.harness.application.running.plan import Plan, Run, Time
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
 from fencepost.harness.property.cluster.unread_topics import unread_topics
 from fencepost.harness.property.context import context

@@ -18,7 +18,7 @@ from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.run import RunResult, report, store_run
 
 if TYPE_CHECKING:
-    from fencepost.harness.application.verdict import ApplicationResult
+    from fencepost.harness.application.results.verdict import ApplicationResult
 
 #: Longer directory names are truncated. Names that then collide get a number.
 _LONGEST = 120

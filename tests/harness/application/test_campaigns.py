@@ -13,8 +13,9 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application import load, real_supervisor
-from fencepost.harness.application.scenarios import SCENARIOS
+from fencepost.harness.application.deployment.scenarios import SCENARIOS
+from fencepost.harness.application.processes import real_supervisor
+from fencepost.harness.application.results import load
 from fencepost.histories.event import Event
 
 pytest.importorskip("confluent_kafka")

@@ -16,10 +16,11 @@ from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from wire_messages import batch, record, request_frame, response_data
 
-from fencepost.harness.application import console, load
-from fencepost.harness.application.control_port import MAX_BODY_BYTES
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.live_cluster import LiveCluster
+from fencepost.harness.application.cluster import console
+from fencepost.harness.application.cluster.control_port import MAX_BODY_BYTES
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.results import load
 from fencepost.nemesis.kinds import KINDS
 
 

@@ -13,9 +13,9 @@ from examples_budget import all_scenarios_or
 from locations import ROOT
 from plugged_pytest import run_pytest
 
-from fencepost.harness.application import load
-from fencepost.harness.application.arguments import typed_fault
-from fencepost.harness.application.live_cluster import LiveCluster
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.arguments import typed_fault
+from fencepost.harness.application.results import load
 from fencepost.histories.errors import InputError
 
 confluent_kafka = pytest.importorskip("confluent_kafka")

@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.application import real_time
-from fencepost.harness.application.generated_faults import application_kinds, generate_faults, without
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.plan import Plan, read_feed
-from fencepost.harness.application.profile import Profile
-from fencepost.harness.application.scenarios import SCENARIOS, Layout, Occurrence, Schedule
-from fencepost.harness.application.series import Reference
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Layout, Occurrence, Schedule
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.results.profile import Profile
+from fencepost.harness.application.running import real_time
+from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, without
+from fencepost.harness.application.running.plan import Plan, read_feed
+from fencepost.harness.application.running.series import Reference
 from fencepost.harness.simulation.spec import RunSpec, check_spec
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream

@@ -6,13 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.harness.application import real_time, reduction
-from fencepost.harness.application.campaign import ApplicationSubject
-from fencepost.harness.application.instances import Command
-from fencepost.harness.application.plan import Plan, Run
-from fencepost.harness.application.profile import Profile
-from fencepost.harness.application.reduction import Attempt, Reduced, Smaller, Tried, reduce_failures
-from fencepost.harness.application.series import Reference
+from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.results.profile import Profile
+from fencepost.harness.application.running import real_time
+from fencepost.harness.application.running.campaign import ApplicationSubject
+from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.series import Reference
+from fencepost.harness.application.shrinking import reduction
+from fencepost.harness.application.shrinking.reduction import Attempt, Reduced, Smaller, Tried, reduce_failures
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig

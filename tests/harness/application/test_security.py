@@ -20,10 +20,10 @@ from command_line import Command, in_process
 from locations import ROOT
 from wire_messages import request_frame, response_data
 
-from fencepost.harness.application import load
-from fencepost.harness.application.live_cluster import LiveCluster
-from fencepost.harness.application.output_tail import last_lines
-from fencepost.harness.application.security import read_users
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.security import read_users
+from fencepost.harness.application.processes.output_tail import last_lines
+from fencepost.harness.application.results import load
 from fencepost.harness.cli.options import typed_command
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER

@@ -13,11 +13,11 @@ from locations import ROOT
 from plugged_pytest import run_pytest
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.application import load
-from fencepost.harness.application.checking_commands import CheckingCommands
-from fencepost.harness.application.course import Course, Verification
-from fencepost.harness.application.live_cluster import LiveCluster
-from fencepost.harness.application.output_tail import last_lines
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.checking_commands import CheckingCommands
+from fencepost.harness.application.deployment.course import Course, Verification
+from fencepost.harness.application.processes.output_tail import last_lines
+from fencepost.harness.application.results import load
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 

@@ -15,9 +15,9 @@ from locations import ROOT
 
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
-from fencepost.harness.application import load
-from fencepost.harness.application.instances import Command as DriverCommand
-from fencepost.harness.application.plan import Run
+from fencepost.harness.application.processes.instances import Command as DriverCommand
+from fencepost.harness.application.results import load
+from fencepost.harness.application.running.plan import Run
 from fencepost.harness.cli.commands.client import LIBRARIES
 from fencepost.harness.client import conductor, perform
 from fencepost.harness.client.driver import describe, shipped_driver

@@ -1,6 +1,6 @@
 """The words for what a verdict leaves open."""
 
-from fencepost.harness.application.summary import details
+from fencepost.harness.application.results.summary import details
 from fencepost.harness.terminal.notes import skipped_checks_words
 
 

@@ -14,8 +14,8 @@ import pytest
 from locations import ROOT
 from plugged_pytest import draw_less, run_pytest
 
-from fencepost.harness.application.python_terms import in_python_terms
-from fencepost.harness.application.summary import totals_words
+from fencepost.harness.application.results.python_terms import in_python_terms
+from fencepost.harness.application.results.summary import totals_words
 from fencepost.harness.property.context import FencepostWarning, context
 from fencepost.histories.errors import InputError
 from fencepost.strategies import application_faults

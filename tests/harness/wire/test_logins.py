@@ -17,7 +17,7 @@ from wire_messages import batch, framed, request_frame
 from wire_peer import SimulatedPeer
 
 from fencepost.checkers.suite.conclusion import injected_faults
-from fencepost.harness.application.arguments import typed_fault
+from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.generated_faults import protocol_faults
 from fencepost.harness.wire.recording import read_recording, write_recording

@@ -13,7 +13,7 @@ from wire_peer import SimulatedPeer
 
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude, injected_faults
-from fencepost.harness.application.arguments import typed_fault
+from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.debugger.checkpoints import deep_recursion
 from fencepost.harness.schedules.schedule_file import asked
 from fencepost.harness.simulation.execution import Execution

@@ -15,7 +15,7 @@ from declared_fields import differences
 from wire_cluster import assert_valid
 
 from fencepost.checkers.suite.conclusion import injected_faults
-from fencepost.harness.application.arguments import typed_fault
+from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import WireServer
 from fencepost.harness.wire.spec import Topic, wire_spec

@@ -1,0 +1,82 @@
+"""The brokers, partitions and groups of a live cluster, as JSON data. InputError means: not known at the moment."""
+
+from typing import Any
+
+from fencepost.harness.application.deployment.topic_access import without_undecided_and_aborted
+from fencepost.harness.debugger.cluster_state import ClusterState
+from fencepost.harness.wire.contents import newest_leader
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
+from fencepost.model.protocol.group import partition_name
+
+
+def brokers_of(execution: WireExecution) -> dict[str, Any]:
+    """Return the `controller`, and the `brokers`, each with `id` and `state` (`up`, `paused` or `down`)."""
+    nodes = map(execution.cluster.node, execution.cluster.brokers)
+    brokers = [
+        {"id": one.node_id, "state": "paused" if one.paused else "up" if one.running else "down"} for one in nodes
+    ]
+    return {"controller": ClusterState(execution).controller, "brokers": brokers}
+
+
+def partitions_of(execution: WireExecution) -> dict[str, Any]:
+    """Return the users' `partitions` by name, each with `leader` (or null), `leader_epoch`, `isr` and `replicas`.
+
+    They come from the committed metadata, where a killed broker leads until it is fenced.
+    """
+    state = ClusterState(execution)
+    partitions = {
+        one.name: {
+            "leader": None if one.leader < 0 else one.leader,
+            "leader_epoch": one.leader_epoch,
+            "isr": one.isr,
+            "replicas": one.replicas,
+        }
+        for one in (state.partition(name) for name in state.partitions if not name.startswith("__"))
+    }
+    return {"partitions": partitions}
+
+
+def groups_of(execution: WireExecution) -> dict[str, Any]:
+    """Return the `groups` by name, each with `state`, `members`, `lag` and `partitions`.
+
+    A group is listed once it has joined or committed. Each partition has `committed` (or null) and `lag`: the number of
+    records beyond the committed offset that a consumer with `read_committed` gets. Without a commit, it counts from the
+    log's start.
+    """
+    cluster, partitions = execution.cluster, ClusterState(execution).partitions
+    groups = {}
+    for name in partitions:
+        topic, _, index = name.rpartition("-")
+        if topic == OFFSETS_TOPIC:
+            leader = newest_leader(cluster, name)
+            coordinator = None if leader is None else cluster.running_brokers()[leader].coordinator
+            if coordinator is None or coordinator.list_groups().error is not None:
+                raise InputError(f"{name} has no coordinator at the moment")
+            for shard, group in coordinator.served():
+                if shard.index == int(index):
+                    groups[group.group_id] = _group(execution, shard, group, partitions)
+    return {"groups": dict(sorted(groups.items()))}
+
+
+def _group(execution: WireExecution, shard: GroupPartition, group: AnyGroup, partitions: list[str]) -> dict[str, Any]:
+    committed = {partition_name(key[1]): one.offset for key, one in shard.stable.items() if key[0] == group.group_id}
+    subscribed = {topic for member in group.members.values() for topic in member.topics}
+    positions = {
+        name: {"committed": committed.get(name), "lag": _lag(execution, name, committed.get(name, 0))}
+        for name in partitions
+        if name in committed or name.rpartition("-")[0] in subscribed
+    }
+    lag = sum(one["lag"] or 0 for one in positions.values())
+    return {"state": group.state, "members": len(group.members), "lag": lag, "partitions": positions}
+
+
+def _lag(execution: WireExecution, partition: str, offset: int) -> int:
+    """Count only what a consumer would get, so that markers and aborted records leave no lag for ever."""
+    try:
+        log = [batch for batch in execution.committed_batches(partition) if batch.end_offset > offset]
+    except LookupError as error:
+        raise InputError(f"{error} at the moment") from None
+    return sum(batch.end_offset - max(offset, batch.base_offset) for batch in without_undecided_and_aborted(log))

@@ -1,0 +1,80 @@
+"""Adds faults to a running cluster, as callers give them: scenarios, typed lines and objects."""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fencepost.harness.application.cluster.control import SkippedFaultError
+from fencepost.harness.application.deployment.arguments import typed_fault
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Layout, Occurrence
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.application.results.missed_faults import unknown_partition
+from fencepost.harness.application.results.profile import timeouts_us_of
+from fencepost.harness.schedules.schedule_file import asked
+from fencepost.harness.schedules.stored_schedule import is_generated
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.vocabulary import Injected
+from fencepost.nemesis.kinds import KINDS
+
+GivenFault = str | Mapping[str, Any] | Occurrence
+
+
+def inject(server: ClusterServer, course: Course, faults: Sequence[GivenFault]) -> None:
+    """Do what `LiveCluster.inject` says. Raises InputError."""
+    if faults and course.expect != "each" and course.baseline is None:
+        raise InputError(
+            f"expect={course.expect!r} with faults needs baseline=: the result().outputs() of a cluster without faults"
+        )
+    with server.locked() as execution:
+        first, seen = len(execution.spec.faults or ()), len(execution.recorder.events)
+        _add(execution, course, faults, first)
+    with server.locked() as execution:
+        for event in execution.recorder.events[seen:]:
+            if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
+                course.refused.add(event.fault)
+                others = "; the other faults were accepted" * (len(faults) > 1)
+                why = unknown_partition(execution, (execution.spec.faults or ())[event.fault]) or event.error
+                raise SkippedFaultError(f"{event.f} was not injected: {why}{others}")
+
+
+def _add(execution: WireExecution, course: Course, faults: Sequence[GivenFault], first: int) -> None:
+    added, scenarios = list[dict[str, Any]](), []
+    for given in faults:
+        fault = Occurrence(given) if isinstance(given, str) and given in SCENARIOS else given
+        begin = first + len(added)
+        added += _faults_of(execution, course, fault, f"{begin}:")
+        if isinstance(fault, Occurrence):
+            scenarios.append((fault.name, range(begin, first + len(added))))
+            course.is_seeded |= fault.number > 1
+    course.is_seeded |= is_generated(added)
+    course.faults_from_us = course.faults_from_us or execution.cluster.now_us
+    try:
+        execution.inject(asked(added))
+    except InputError as error:
+        # The places in the whole schedule mean nothing to a caller with one fault.
+        text = re.sub(r"^the faults: fault \d+: ", "", str(error)) if len(faults) == 1 else str(error)
+        raise InputError(text) from None
+    course.scenarios += scenarios
+
+
+def _faults_of(execution: WireExecution, course: Course, fault: GivenFault, prefix: str) -> list[dict[str, Any]]:
+    if isinstance(fault, Mapping):
+        return [{**({} if fault.keys() & {"at", "at_us", "at_point"} else {"at": "0s"}), **fault}]
+    if isinstance(fault, Occurrence):
+        if len(execution.hosts) < SCENARIOS[fault.name].instances:
+            raise InputError(f"{fault.name}: this scenario needs {SCENARIOS[fault.name].instances} instances")
+        hosts, output = [host.node_id for host in execution.hosts], course.pipelines[0][1] if course.pipelines else None
+        timeout_us = max(timeouts_us_of(execution.recorder.events), default=None)
+        return fault.faults(Layout(execution.cluster.brokers, hosts, output, prefix, timeout_us))
+    if not isinstance(fault, str):
+        raise InputError(f"{fault!r:.60}: a fault is a text or an object; give several as separate arguments")
+    kind = next(iter(fault.split()), "")
+    if kind and kind not in KINDS:
+        raise InputError(
+            f"{kind!r:.60}: there is no such scenario or kind of fault; "
+            f"{did_you_mean(kind, [*SCENARIOS, *KINDS], listed_by='fencepost faults')}"
+        )
+    return [typed_fault(fault)]

@@ -1,0 +1,447 @@
+"""A simulated cluster that real Kafka clients connect to, with its faults and the verdict about those clients."""
+
+import contextlib
+import copy
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Self
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.cluster import injection, recovery
+from fencepost.harness.application.cluster.control import routes_of
+from fencepost.harness.application.cluster.control_port import ControlPort
+from fencepost.harness.application.cluster.watch import ProgressWatch
+from fencepost.harness.application.deployment import arguments
+from fencepost.harness.application.deployment.course import Course, Outputs
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
+from fencepost.harness.application.deployment.security import GivenUsers, Security, Users, read_users
+from fencepost.harness.application.deployment.topic_access import (
+    Data,
+    Headers,
+    Record,
+    Writer,
+    new_record,
+    read_topic,
+    why_unknown,
+)
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.application.processes.instances import RUN_DIR, Command, Supervisor
+from fencepost.harness.application.processes.output_tail import LINES
+from fencepost.harness.application.processes.real_supervisor import RealSupervisor
+from fencepost.harness.application.results import load
+from fencepost.harness.application.results.missed_faults import why_not_connected
+from fencepost.harness.application.results.verdict import ApplicationResult, check_application
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.server import LOOPBACK, WireServer
+from fencepost.harness.wire.spec import WireSpec, wire_spec
+from fencepost.histories.durations import duration
+from fencepost.histories.errors import InputError
+
+#: The time between two looks at the application's progress.
+WATCH_S = 0.25
+_MOST_INSTANCES = 32
+
+
+class LiveCluster:
+    """Use it as a context manager, or through the pytest fixture `live_cluster`.
+
+    topics: `name`, `name:partitions` or `name:partitions:replicas`; or a mapping from names to partitions.
+    properties, topic_config: settings of the brokers and of these topics. bugs: known bugs to switch on.
+    server_properties: a broker's file, for the settings that `properties` lacks. `remarks` says what is not used.
+    instances: the number of application instances. Each has its own host in the simulated network.
+    pipelines: `inputs:outputs`. key: where their records have an id: key, value, header:NAME or json:FIELD.
+    expect: each, baseline or final. The last two compare with `baseline`: `result().outputs()` of a cluster that had
+    the same `expect` and no faults.
+    allow: what is accepted: losses, duplicates, reordering or skips; `duplicates:TOPIC` for one topic.
+    recover_within: the time for progress after the faults, such as "30s". By default it follows the clients' timeouts.
+    verify, input_ids, output_ids: command lines, as for `fencepost exec`. timeout: how long each may run.
+    store: where `assert_valid` stores a run that is not valid. records: store what the clients sent, for a replay.
+    host, port, advertised_host, controllers, zookeepers, combined, strict, first_broker_id: as for `fencepost cluster`.
+    users: a mapping from names to passwords, or texts as for `--user`. With any, clients must log in with SASL.
+    tls: clients must use TLS, and trust `ca_file`. client_certs: they must also show `client_cert_file`.
+    directory: the value of FENCEPOST_RUN_DIR for the commands.
+    Raises InputError if an argument is invalid, or if the cluster cannot listen.
+    """
+
+    def __init__(
+        self,
+        topics: Iterable[str] | Mapping[str, int] = (),
+        *,
+        seed: int = 1,
+        mode: str = "kraft",
+        brokers: int = 3,
+        properties: Mapping[str, object] | None = None,
+        topic_config: Mapping[str, object] | None = None,
+        bugs: Iterable[str] = (),
+        instances: int = 1,
+        pipelines: Iterable[str] = (),
+        key: str = "key",
+        allow: Iterable[str] = (),
+        store: Path | str = "store",
+        records: bool = True,
+        host: str = LOOPBACK,
+        port: int = 0,
+        advertised_host: str | None = None,
+        server_properties: Path | str | None = None,
+        expect: str = "each",
+        baseline: Outputs | None = None,
+        recover_within: str | float | None = None,
+        verify: str | None = None,
+        input_ids: str | None = None,
+        output_ids: str | None = None,
+        timeout: str | float = "10m",
+        controllers: int = 3,
+        zookeepers: int = 3,
+        combined: bool = False,
+        strict: bool = False,
+        first_broker_id: int = 1,
+        directory: Path | str | None = None,
+        users: GivenUsers = (),
+        tls: bool = False,
+        client_certs: bool = False,
+    ) -> None:
+        if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
+            raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
+        self.course = arguments.read_course(pipelines, expect, baseline, allow, recover_within)
+        #: What the commands get in their environment, beside the address.
+        self.variables = {} if directory is None else {RUN_DIR: str(directory)}
+        self._commands = arguments.read_commands(verify, input_ids, output_ids, timeout, self.variables)
+        arguments.check_combination(self.course, self._commands)
+        from_file, self.remarks = arguments.read_broker_file(server_properties, mode)
+        spec = wire_spec(
+            seed,
+            brokers=brokers,
+            instances=instances,
+            mode=mode,
+            properties=from_file | arguments.as_texts(properties),
+            topics=arguments.read_topics(topics, topic_config),
+            first_broker_id=first_broker_id,
+        )
+        shape = replace(spec.run.shape, controllers=controllers, zookeepers=zookeepers, combined=combined)
+        run = arguments.checked_run(replace(spec.run, shape=shape, excuses=not strict), bugs)
+        users, contents = read_users(users), arguments.contents_of(self.course, key)
+        spec = replace(spec, run=run, contents=contents, users=users.passwords)
+        self.server = self._new_server(spec, host, port, advertised_host)
+        self._open(users, tls, client_certs, (host, advertised_host or host))
+        self.store, self.keeps_records = Path(store), records
+        #: The caller's reasons why the run cannot be valid.
+        self.gaps: list[str] = []
+        #: What `result` has returned, if it was called.
+        self.last_result: ApplicationResult | None = None
+        self._earlier_requests = self.server.execution.gateway.application_requests()
+        self._writer = Writer(self.server)
+        self._supervisors: list[Supervisor] = []
+        self._has_ended = False
+        #: The topics for which `records` has returned nothing.
+        self._found_empty: set[str] = set()
+
+    def _open(self, users: Users, tls: bool, client_certs: bool, hosts: tuple[str, str]) -> None:
+        """Make the certificates and the control port. If that fails, the server's sockets are closed too."""
+        with contextlib.ExitStack() as opened:
+            opened.callback(self.server.stop)
+            self.security = Security(users, tls, client_certs, hosts)
+            opened.callback(self.security.close)
+            self._control = ControlPort(routes_of(self, self.server.locked))
+            opened.callback(self._control.close)
+            self._closing = opened.pop_all()
+        self.server.authority = self.security.authority
+        self.variables |= self.security.variables
+        if self.server.is_real_time:
+            self.variables["FENCEPOST_CONTROL_URL"] = self.control_url
+
+    def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> ClusterServer:
+        return WireServer(spec, host, port, advertised_host)
+
+    def new_supervisor(self, command: Command, instances: int) -> Supervisor:
+        """Return a supervisor for the first instances, not yet started."""
+        assert isinstance(self.server, WireServer)
+        return RealSupervisor(self.server, command, instances, self.variables)
+
+    def _serving_commands(self) -> contextlib.AbstractContextManager[str]:
+        """Return a context with the bootstrap servers for the checking commands."""
+        return contextlib.nullcontext(self.bootstrap_servers)
+
+    def __enter__(self) -> Self:
+        self.server.start()
+        self._control.start()
+        return self
+
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        if error_type is not None and self._commands and not self._has_ended:
+            self.course.gaps.append(Gap(GapKind.UNFINISHED, "an exception ended the run before its checks"))
+        self.stop()
+
+    @property
+    def bootstrap_servers(self) -> str:
+        """The value of bootstrap.servers. `servers_of` has those of further instances."""
+        return self.servers_of(0)
+
+    @property
+    def ca_file(self) -> str | None:
+        """The path of the certificate that clients must trust, in PEM; None without TLS."""
+        return self.security.fields.get("ca_file")
+
+    @property
+    def client_cert_file(self) -> str | None:
+        """The path of a client's key and certificate, in PEM; None without `client_certs`."""
+        return self.security.fields.get("client_cert_file")
+
+    @property
+    def control_url(self) -> str:
+        """The address of the control port, with its token."""
+        return self._control.url
+
+    @property
+    def has_processes(self) -> bool:
+        """Whether an application was started, so that faults can kill it."""
+        return bool(self._supervisors)
+
+    @property
+    def has_unchecked_faults(self) -> bool:
+        """Whether there are faults, commands or pipelines, and neither `result` nor `assert_valid` has been called."""
+        has_faults = len(self.server.execution.spec.faults or ()) > len(self.course.refused)
+        return self.last_result is None and any((has_faults, self._commands, self._supervisors, self.course.pipelines))
+
+    @property
+    def refusal(self) -> str | None:
+        """Why a scenario cannot work: it kills a process, and none was started."""
+        for name, _ in self.course.scenarios:
+            if SCENARIOS[name].kills and not self._supervisors:
+                return f"the scenario {name} has nothing to kill: run the application with live_cluster.start(command)"
+        return None
+
+    def servers_of(self, instance: int) -> str:
+        """Return the value of bootstrap.servers for an instance, counted from 0."""
+        return self.server.bootstrap_servers(instance)
+
+    # --- faults -------------------------------------------------------------------------------------------------------
+
+    def inject(self, *faults: str | Mapping[str, Any] | Occurrence) -> None:
+        """Add faults. Each must happen, or the verdict is UNKNOWN. Raises InputError, also if one is skipped at once.
+
+        A fault is the name of a scenario (`"lost-ack"`), a line (`"kill leader orders-0 for 3s"`), or an object as in a
+        schedule file, whose times count from now.
+        """
+        self._require_running("it takes no more faults")
+        injection.inject(self.server, self.course, faults)
+
+    def heal(self) -> None:
+        """End all faults. One that has not begun is cancelled, and makes the verdict UNKNOWN."""
+        self.server.end_faults()
+
+    # --- records ------------------------------------------------------------------------------------------------------
+
+    def produce(
+        self, topic: str, value: Data, key: Data = None, *, headers: Headers = (), partition: int | None = None
+    ) -> None:
+        """Write a record exactly once, and wait for its acknowledgement. It triggers no scenario. Raises InputError."""
+        self._require_running("it takes no more records")
+        self._writer.write(topic, [new_record(key, value, headers)], partition)
+
+    def produce_many(
+        self,
+        topic: str,
+        records: Mapping[Any, Data] | Iterable[Data | tuple[Data, Data]],
+        *,
+        partition: int | None = None,
+    ) -> None:
+        """Like `produce`, in batches. records: values, (key, value) pairs, or a mapping from keys to values."""
+        self._require_running("it takes no more records")
+        if isinstance(records, str | bytes):
+            raise InputError("produce_many takes a list of records; use produce for one")
+        given = records.items() if isinstance(records, Mapping) else records
+        self._writer.write(
+            topic, [new_record(*one) if isinstance(one, tuple) else new_record(None, one) for one in given], partition
+        )
+
+    def records(self, topic: str) -> list[Record]:
+        """Return the committed records, partition after partition.
+
+        Each has `key`, `value`, `headers`, `partition` and `offset`. Raises InputError if a leader stays missing.
+        A topic that does not exist yet has none. If it never comes to exist, and no pipeline has it, its name is taken
+        as misspelt: the verdict is UNKNOWN, and a cluster that has stopped raises InputError.
+        """
+        if self._has_ended:
+            recovery.finish(self.server, self.server.execution, self.course)
+        if not (records := read_topic(self.server, topic)):
+            if self._has_ended and (why := why_unknown(self.server, self.course, topic)):
+                raise InputError(why)
+            self._found_empty.add(topic)
+        return records
+
+    @property
+    def unknown_topics(self) -> list[str]:
+        """A sentence for each topic that `records` was asked for, and that has never existed."""
+        return [why for topic in sorted(self._found_empty) if (why := why_unknown(self.server, self.course, topic))]
+
+    # --- the application ----------------------------------------------------------------------------------------------
+
+    def end_setup(self) -> None:
+        """Note that the requests so far were not those of the application."""
+        self._check_before()
+        with self.server.locked() as execution:
+            self._earlier_requests = execution.gateway.application_requests()
+            self.course.first_event = len(execution.recorder.events)
+
+    def _check_before(self) -> None:
+        if self._commands.input_ids or self._commands.output_ids:
+            with self._serving_commands() as servers:
+                self._commands.run_before(self.course, servers)
+
+    def start(self, command: str | Sequence[str | Path], *, restarts: int = 0) -> None:
+        """Run the application in the background, once for each instance, so that faults kill and pause it.
+
+        command: a line for the shell, or a program and its arguments. It gets the same variables and placeholders as
+        under `fencepost exec`. restarts: how often an instance that fails is started again.
+        `result` stops it with SIGTERM. If it fails, the verdict is UNKNOWN. Raises InputError if it cannot be started.
+        """
+        if not command:
+            raise InputError("start: the command is empty")
+        if not self._supervisors:
+            self._check_before()
+        words = ShellCommand("start", command) if isinstance(command, str) else list(map(str, command))
+        self.supervise(Command(words, restarts=restarts))
+
+    def supervise(self, command: Command) -> Supervisor:
+        """Like `start`, and return the supervisor of the processes."""
+        self._require_running("it starts no command")
+        supervisor = self.new_supervisor(command, len(self.server.execution.hosts))
+        self._supervisors.append(supervisor)
+        supervisor.start()
+        return supervisor
+
+    def wait_until_caught_up(self, group: str | None = None, timeout: str | float = "2m") -> None:
+        """Wait until the faults have ended and this group, or each, has reached the end of its partitions.
+
+        timeout: such as "30s", or seconds. If the application stalls, fails or is late, this stops the cluster and
+        raises AssertionError with the verdict.
+        """
+        __tracebackhide__ = True
+        self._require_running("there is nothing to wait for")
+        timeout_us, watch = arguments.read_time_us("timeout", timeout), ProgressWatch(self.server, self.course)
+        deadline = self.server.monotonic_s() + timeout_us / 1_000_000
+        while not (status := watch.status(group)).is_caught_up:
+            if status.is_stalled or self.server.error is not None or any(one.failures for one in self._supervisors):
+                break
+            if self.server.monotonic_s() > deadline:
+                late = f"the application had not caught up after {duration(timeout_us)}: {status.words}"
+                self.course.gaps.append(Gap(GapKind.UNFINISHED, late))
+                break
+            self.server.sleep(WATCH_S)
+        else:
+            return
+        self.course.must_catch_up = True
+        self.assert_valid()
+        raise AssertionError(f"the application did not catch up: {status.words}")
+
+    def note_failures(self, failures: Iterable[str]) -> None:
+        """Note how commands of the user have failed, a line each. The verdict cannot be valid then."""
+        self.course.note_failures(failures)
+
+    def _require_running(self, consequence: str) -> None:
+        if self._has_ended:
+            raise InputError(f"the cluster has stopped, so {consequence}")
+
+    # --- the end ------------------------------------------------------------------------------------------------------
+
+    def stop(self, watch: ProgressListener = NO_PROGRESS) -> None:
+        """Stop the application, run the checking commands, and close the cluster's sockets."""
+        if self._has_ended:
+            return
+        self._has_ended = True
+        try:
+            self._stop_application()
+            is_complete = all(gap.kind == GapKind.FAULT_MISSED for gap in self.course.gaps)
+            is_due = self._commands and is_complete and self.server.error is None
+            if is_due and recovery.recover_while_serving(self.server, self.course):
+                watch.begin("running the checking commands")
+                with self._serving_commands() as servers:
+                    self._commands.run_after(self.course, servers)
+            else:
+                self.course.input_ids = None
+        finally:
+            self._closing.close()
+
+    def result(self, watch: ProgressListener = NO_PROGRESS) -> ApplicationResult:
+        """Stop the cluster, let it recover in virtual time, and check what the clients did. Close your own first."""
+        if self.last_result is None:
+            self.stop(watch)
+            self.course.gaps += self._wire_gaps(self.course)
+            recovery.finish(self.server, self.server.execution, self.course)
+            self.last_result = check_application(self.server.execution, self.course, self.server.lag, watch)
+        return self.last_result
+
+    def result_so_far(self) -> ApplicationResult:
+        """Check a replay of the run in which the application is stopped now. Raises InputError if it has stopped.
+
+        The checking commands and the comparison with a baseline need the real end, so it is never valid with those.
+        """
+        self._require_running("it has no verdict so far")
+        with self.server.locked() as running:
+            recording, context = running.recording, running.context
+            course = copy.deepcopy(replace(self.course, input_ids=None, baseline=None, must_catch_up=False))
+            course.ended_us, course.was_stopped = running.cluster.now_us, True
+            self._note_requests(course, running)
+            course.gaps += self._wire_gaps(course)
+            for supervisor in self._supervisors:
+                self._note_processes(course, supervisor)
+            at_sockets = context.gaps.copy(), context.refused.copy(), context.shut_out.copy()
+        if self._commands or self.course.baseline is not None:
+            course.gaps.append(Gap(GapKind.UNFINISHED, "the checking commands and the baseline count only at the end"))
+        replay = WireExecution.replaying(recording)
+        replay.run_until(course.ended_us)
+        replay.context.gaps, replay.gateway.refused, replay.context.shut_out = at_sockets
+        recovery.finish(self.server, replay, self.course)
+        return check_application(replay, course, self.server.lag)
+
+    def assert_valid(self) -> None:
+        """Raise AssertionError unless `result` is valid. The message has the violations and the stored run."""
+        __tracebackhide__ = True
+        result = self.result()
+        if result.verdict != "valid":
+            result.store(self.store, "live", self.keeps_records, os.environ.get("PYTEST_CURRENT_TEST", ""))
+            raise AssertionError(result.python_words())
+
+    def _stop_application(self) -> None:
+        course, supervisors = self.course, self._supervisors
+        if supervisors:
+            with self.server.locked() as execution:
+                course.ended_us = execution.cluster.now_us
+            course.was_stopped = not all(supervisor.has_ended for supervisor in supervisors)
+            course.doubt = load.why_processes_were_late(supervisors) or course.doubt
+        with contextlib.ExitStack() as closing:
+            for supervisor in supervisors:
+                closing.callback(supervisor.close)
+        for supervisor in supervisors:
+            self._note_processes(course, supervisor)
+            course.output = [*course.output, *supervisor.output][-LINES:]
+        if supervisors or self._commands:
+            self.server.sleep(recovery.DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
+        with self.server.locked() as execution:
+            self._note_requests(course, execution)
+
+    def _note_processes(self, course: Course, supervisor: Supervisor) -> None:
+        course.note_failures(supervisor.failures)
+        course.signalled = [*(course.signalled or ()), *supervisor.signalled()]
+        course.restarts += supervisor.restarts
+
+    def _note_requests(self, course: Course, execution: WireExecution) -> None:
+        course.doubt = course.doubt or recovery.why_unavailable(execution)
+        course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
+
+    def _wire_gaps(self, course: Course) -> list[Gap]:
+        execution = self.server.execution
+        gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
+        if (why := why_not_connected(execution, course, self.has_processes)) is not None:
+            gaps.append(Gap(GapKind.NOT_CHECKED, why))
+            course.not_connected = why if self.has_processes or course.failures else None
+        if self.refusal is not None:
+            gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
+        if (why := load.why_cluster_was_late(execution, course, self.server.lag)) is not None:
+            course.doubt = why
+            gaps.append(Gap(GapKind.LATE_CLUSTER, why))
+        return gaps

@@ -1,0 +1,52 @@
+"""Lets the cluster recover after the application has ended, so that its logs can be read."""
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.scenarios import SCENARIOS
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.simulation.recovered import has_recovered
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.recording import Kind
+from fencepost.histories.vocabulary import LeaderStart
+
+#: What the clients sent last arrives within this time.
+DRAIN_US = 100_000
+#: A rebalance can wait for a dead member until max.poll.interval.ms, by default 5 minutes.
+_STEP_US, _MOST_US = 500_000, 360_000_000
+
+
+def recover_while_serving(server: ClusterServer, course: Course) -> bool:
+    """End the faults, and skip the time until the cluster has recovered. Return whether it has."""
+    server.skip(_aftermath_us(course))
+    server.end_faults()
+    for _ in range(_MOST_US // _STEP_US):
+        server.skip(_STEP_US)
+        with server.locked() as execution:
+            course.last_event = len(execution.recorder.events)
+            if has_recovered(execution.cluster.describe(), execution.injector.outside()):
+                return True
+    course.gaps.append(Gap(GapKind.NOT_CHECKED, "the cluster did not recover, so no checking command was run"))
+    return False
+
+
+def finish(server: ClusterServer, execution: WireExecution, course: Course) -> None:
+    """Run the execution of a stopped server, or a replay of it, to its end."""
+    if server.error is None and not execution.is_over:
+        execution.run_until(execution.cluster.now_us + _aftermath_us(course))
+        if execution.injector.outside():  # without that broker, a high watermark may hide acknowledged records
+            execution.take(Kind.END_FAULTS)
+        execution.finish()
+
+
+def why_unavailable(execution: WireExecution) -> str | None:
+    """Return which partition cannot work without the brokers that stay down, if there is one."""
+    gone = set(execution.injector.outside())
+    leaders = {event.key: event for event in execution.recorder.events if gone and isinstance(event, LeaderStart)}
+    for key, last in leaders.items():
+        if last.node in gone or len(set(last.replicas) - gone) < (last.min_isr or 1):
+            return f"{key} has too few replicas without the broker that stays down"
+    return None
+
+
+def _aftermath_us(course: Course) -> int:
+    return max([DRAIN_US, *(SCENARIOS[name].aftermath_us for name, _ in course.scenarios)])

@@ -1,0 +1,144 @@
+"""Watches the progress of an application while it runs, with the code that later gives the verdict."""
+
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.application.progress import Progress, end_of
+from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.shared import SharedState
+from fencepost.harness.application.deployment.course import Course, running_facts
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.wire.contents import current_logs
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.recording import Kind
+from fencepost.histories.durations import rough_duration
+from fencepost.histories.event import OBSERVE, Event
+from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import AppAssignment, AppFetch, AppProduce
+
+#: An application is done after it has been quiet for this long: if its offsets show that, and if nothing does.
+#: The second is longer than the default of auto.commit.interval.ms.
+_SETTLED_US, _QUIET_US = 1_000_000, 7_000_000
+#: One whose groups are done may keep writing, such as a heartbeat. And a fault may be about to begin.
+_PATIENCE_US = 8_000_000
+#: A fault that is to last this long waits for the user to end it.
+_ENDLESS_US = 3_600_000_000
+#: The watch takes at most this share of the time.
+_SHARE = 0.1
+#: In virtual time it looks after this long, and later for each event of the history.
+_VIRTUAL_S, _EVENT_S = 0.9, 0.0001
+#: If only a stall could end the run, it looks so many times less often.
+_RARER = 10
+
+
+class Status(NamedTuple):
+    """is_caught_up: the faults have ended, the groups are at the end, and the output is quiet.
+
+    is_stalled: the time limit for progress has passed, so the verdict will be INVALID.
+    words: what it waits for. has_recovered: the faults have ended, and it has caught up or is working again.
+    """
+
+    is_caught_up: bool
+    is_stalled: bool
+    words: str
+    has_recovered: bool = False
+
+
+class ProgressWatch:
+    """Create it after the setup has ended."""
+
+    def __init__(self, server: ClusterServer, course: Course) -> None:
+        self._server, self._course = server, course
+        self._healed_us: list[int] = []
+        with server.locked() as execution:
+            # A service is assessed as if it were stopped now.
+            facts = running_facts(execution, course, self._healed_us) | {"was_stopped": course.is_service}
+            header = {**execution.header, "application": facts}
+        self._reader = ApplicationReader(header, SharedState(header, Policy(header)))
+        self._events = self._inputs = self._active_us = 0
+        self._done_us: int | None = None
+        self._status, self._next_s = Status(False, False, ""), 0.0
+
+    def status(self, group: str | None = None) -> Status:
+        """Return the status of the application, or of one group. With many records, it may be a few seconds old."""
+        # More input may have come since it had caught up.
+        if (began_s := self._server.monotonic_s()) >= self._next_s or self._status.is_caught_up:
+            with self._server.locked() as execution:
+                now_us, has_all_logs = execution.cluster.now_us, self._read(execution)
+                next_fault_us = self._next_fault_us(execution)
+            progress = Progress(self._reader, now_us, has_ended=False)
+            self._status = self._assess(progress, group, has_all_logs, next_fault_us)
+            # In virtual time, when it looks must not depend on the machine.
+            real_s = (self._server.monotonic_s() - began_s) / _SHARE
+            is_awaited = self._course.must_catch_up or self._course.is_service
+            virtual_s = (_VIRTUAL_S + self._events * _EVENT_S) * (1 if is_awaited else _RARER)
+            self._next_s = began_s + (real_s if self._server.is_real_time else virtual_s)
+        return self._status
+
+    def _read(self, execution: WireExecution) -> bool:
+        """Pass on the new events and the current logs. Return whether each partition with records has a leader."""
+        reader, events, cluster = self._reader, execution.recorder.events, execution.cluster
+        for event in events[self._events :]:
+            reader.feed(event)
+            if isinstance(event, AppProduce | AppFetch | AppAssignment) and reader.is_own(event):
+                self._active_us = event.time_us
+        self._healed_us += [one.time_us for one in execution.inputs[self._inputs :] if one.kind == Kind.END_FAULTS]
+        self._events, self._inputs = len(events), len(execution.inputs)
+        written = [key for key, each in reader.partitions.items() if each.sends and not each.is_deleted]
+        logs = list(current_logs(cluster, written, is_final=False))
+        for node, partition, value in logs:
+            reader.feed(Event(len(events), cluster.now_us, OBSERVE, "app-log", None, node, partition, value))
+        return len(logs) == len(written)
+
+    def _next_fault_us(self, execution: WireExecution) -> int | None:
+        """Return when the last hand-written fault that has not begun is due: 0 if it waits for a point."""
+        waiting = [
+            fault.get("at_us") or 0
+            for index, fault in enumerate(execution.spec.faults or ())
+            if index not in self._reader.faults and index not in self._course.refused and "draws" not in fault
+        ]
+        return max(waiting, default=None) if not self._healed_us else None
+
+    def _assess(self, progress: Progress, group: str | None, has_all_logs: bool, next_fault_us: int | None) -> Status:
+        now_us, reader = progress.now_us, self._reader
+        standings = [one for one in progress.standings if group in (None, one.group.name)]
+        behind = [one for one in standings if one.left and one not in progress.unseen]
+        ends_us = [end_us for one in reader.faults.values() if (end_us := end_of(one, reader)) < now_us + _ENDLESS_US]
+        healed_us, limit = max([next_fault_us or 0, *ends_us]), rough_duration(progress.limit_us)
+        words = (
+            "waiting for the faults to end"
+            if healed_us > now_us
+            else f"group {behind[0].group.name} has {count(behind[0].left, 'record')} left; it may pause for {limit}"
+            if behind
+            else f"waiting for group {group} to join or to commit"
+            if group is not None and not standings
+            else f"a producer has not succeeded since the faults; it may take {limit}"
+            if progress.is_writing
+            else "waiting for a group to get its partitions"
+            if any(not one.is_assigned for one in standings)
+            else "waiting for the application to read or write"
+            if not self._active_us or not has_all_logs
+            else ""
+        )
+        self._done_us = None if words else self._done_us or now_us
+        quiet_us = now_us - max(self._active_us, healed_us)
+        has_offsets = bool(standings) and all(one.partitions and one not in progress.unseen for one in standings)
+        wanted_us = _SETTLED_US if has_offsets else self._quiet_for_us(progress)
+        if next_fault_us is not None:
+            wanted_us = max(wanted_us, _PATIENCE_US)
+        is_done = self._done_us is not None and (
+            quiet_us >= wanted_us or (has_offsets and now_us - self._done_us >= _PATIENCE_US)
+        )
+        quiet = f"it counts as done after {rough_duration(wanted_us)} without a read or a write"
+        is_working = healed_us <= now_us and not progress.gaps and not reader.facts.pipelines
+        return Status(is_done, bool(progress.stalls), words or quiet, is_working or not words)
+
+    def _quiet_for_us(self, progress: Progress) -> int:
+        """The whole time limit is for work that is not visible or has not begun, and for a relay with rows left."""
+        topics = self._reader.facts.topics
+        visible = {topic for sources, sinks in topics if sinks for topic in sources}
+        is_hidden = bool(progress.unread) or any(
+            each.topic not in visible for one in progress.unseen for each in one.partitions
+        )
+        written = sum(self._reader.count_in(sinks) for _, sinks in topics)
+        return progress.limit_us if is_hidden or written < len(self._course.input_ids or ()) else _QUIET_US

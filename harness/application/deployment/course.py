@@ -1,0 +1,149 @@
+"""What the harness knows about an application's run, beside its history. It goes into the history's header."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.processes.signalled import Signalled
+from fencepost.harness.wire.contents import ContentSpec
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.recording import Kind
+from fencepost.histories.vocabulary import OWN_CLIENT_ID
+
+#: topic -> the (key, value) of its committed records, partition after partition
+Outputs = dict[str, list[tuple[bytes | None, bytes | None]]]
+
+
+class Verification(NamedTuple):
+    """The result of `--verify`, if it could be started and has ended. output: its last lines."""
+
+    code: int
+    output: list[str]
+    #: It stands for an assertion of a test.
+    is_assertion: bool = False
+
+
+@dataclass(slots=True)
+class Course:
+    """What was asked of the application, and what became of its processes."""
+
+    #: [inputs, outputs]. Each is topics with commas between them, or "" for ids from a command.
+    pipelines: list[list[str]] = field(default_factory=list)
+    #: `each`, `baseline` or `final`. With the last two and no `baseline`, this is itself a run without faults.
+    expect: str = "each"
+    baseline: Outputs | None = None
+    #: Such as `duplicates` and `duplicates:orders`.
+    allow: list[str] = field(default_factory=list)
+    recover_within_us: int | None = None
+    #: The groups that are known to commit offsets, even if a fault keeps them from their first.
+    committing: list[str] = field(default_factory=list)
+    #: The topics of `--feed`, which it must read.
+    fed: list[str] = field(default_factory=list)
+
+    #: Each scenario, with the indexes of its faults.
+    scenarios: list[tuple[str, range]] = field(default_factory=list)
+    #: The indexes of the faults that the caller knows were skipped.
+    refused: set[int] = field(default_factory=set)
+    #: What the faults for its processes have done. None if Fencepost has not started it.
+    signalled: list[Signalled] | None = None
+    #: Why the run cannot be valid, apart from what its history shows.
+    gaps: list[Gap] = field(default_factory=list)
+    #: What the verdict should mention without depending on it.
+    notes: list[str] = field(default_factory=list)
+
+    #: The application's requests are the events from `first_event` on, and before `last_event`.
+    first_event: int = 0
+    last_event: int | None = None
+    #: The virtual time at which it had exited, or was asked to stop. None stands for the end of the run.
+    ended_us: int | None = None
+    #: Fencepost has stopped it. Otherwise it ended by itself.
+    was_stopped: bool = False
+    #: It was meant to run until it had caught up, so it must not end before that.
+    must_catch_up: bool = False
+    #: It was meant to run until it is stopped, so an early exit with input left is not on purpose.
+    is_service: bool = False
+
+    #: It ran inside the simulation, and was stopped with this message for what cannot be simulated.
+    is_virtual: bool = False
+    unsupported: str | None = None
+    #: Ctrl-C has ended it.
+    is_interrupted: bool = False
+    #: A seed has chosen when its faults come, so they may come at its very end.
+    is_seeded: bool = False
+    #: The virtual time at which the first faults were given, from which their own times count.
+    faults_from_us: int | None = None
+    #: The names of the requests that it has sent, such as `produce`. It is filled when it has ended.
+    used_apis: set[str] = field(default_factory=set)
+    #: The gap that says so, if a program that Fencepost was to start has sent none. Most other gaps follow from it.
+    not_connected: str | None = None
+    #: Why a lack of progress or a failed `--verify` need not be the application's fault, or None.
+    doubt: str | None = None
+
+    #: Further files of the stored run, which hold the application's text: name -> what writes it.
+    files: dict[str, Callable[[Path], None]] = field(default_factory=dict)
+
+    #: The lines of `--input-ids` and `--output-ids`.
+    input_ids: list[str] | None = None
+    output_ids: list[str] | None = None
+    verification: Verification | None = None
+
+    #: How its commands failed, a line each. `gaps` has them too.
+    failures: list[str] = field(default_factory=list)
+    #: The last lines that it printed, and how often an instance was started again.
+    output: list[str] = field(default_factory=list)
+    restarts: int = 0
+
+    def note_failures(self, failures: Iterable[str]) -> None:
+        """Note how commands of the user have failed, a line each. The verdict cannot be valid then."""
+        for failure in failures:
+            self.failures.append(failure)
+            self.gaps.append(Gap(GapKind.COMMAND_FAILED, failure))
+
+
+def running_facts(execution: WireExecution, course: Course, healed_us: list[int]) -> dict[str, Any]:
+    """Return what is known while the application runs. healed_us: the times at which the user ended all faults."""
+    return {
+        "pipelines": course.pipelines,
+        "allow": course.allow,
+        "expect": course.expect,
+        "hosts": [host.node_id for host in execution.hosts],
+        "own_client": OWN_CLIENT_ID,
+        "first_event": course.first_event,
+        "last_event": course.last_event,
+        "healed_us": healed_us,
+        "must_catch_up": course.must_catch_up,
+        "is_service": course.is_service,
+        "committing": course.committing or None,
+        "fed": course.fed or None,
+        "recover_within_us": course.recover_within_us,
+    }
+
+
+def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> dict[str, Any]:
+    """Return the header of a finished run. It has keyed hashes, but no id, key or value."""
+    contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
+    ends = [one for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
+    ended_us = ends[-1].time_us if ends else execution.cluster.now_us
+    facts = running_facts(execution, course, [one.time_us for one in ends]) | {
+        "gaps": list(kinds),
+        "gap_kinds": kinds,
+        "ended_us": course.ended_us or ended_us,
+        "was_stopped": course.was_stopped,
+        "has_failed": bool(course.failures),
+        "doubt": course.doubt,
+        "verified": None if course.verification is None else course.verification.code,
+        "is_assertion": (course.verification is not None and course.verification.is_assertion) or None,
+    }
+    for name, ids in (("input_ids", course.input_ids), ("output_ids", course.output_ids)):
+        facts[name] = None if ids is None else contents.hashes(one.encode(errors="replace") for one in ids)
+    if course.baseline is not None:
+        facts["baseline"] = {
+            topic: [contents.hashes(record) for record in records] for topic, records in course.baseline.items()
+        }
+    header = {**execution.header, "application": {name: value for name, value in facts.items() if value is not None}}
+    if refused := course.refused:
+        header |= {"refused_faults": sorted(refused), "scheduled_faults": header["scheduled_faults"] - len(refused)}
+        header["requested_faults"] = [index for index in header.get("requested_faults", ()) if index not in refused]
+    return header

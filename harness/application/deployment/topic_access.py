@@ -1,0 +1,259 @@
+"""Writes and reads records for a test, without a client library.
+
+The writer is a minimal idempotent producer (KIP-98). It uses the cluster's sockets, so its records are in the history
+and the recording. It needs only the oldest versions of three requests.
+"""
+
+import struct
+import threading
+import zlib
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
+from typing import NamedTuple, TypeVar
+
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
+from fencepost.harness.wire.codec.schemas import error_codes
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import nearest
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, LeaderStart
+from fencepost.model.protocol.records import RecordBatch
+from fencepost.nemesis.core.targets import is_topic
+
+T = TypeVar("T")
+#: Text is written as UTF-8.
+Data = bytes | str | None
+Headers = Mapping[str, Data] | Iterable[tuple[str, Data]]
+
+#: The key and the version of each request.
+_PRODUCE, _METADATA, _INIT_PRODUCER_ID = (0, 3), (3, 1), (22, 0)
+#: As a record's timestamp: the time at which it is written.
+NOW_MS = -1
+_NULL_STRING = struct.pack(">h", -1)
+_BATCH_RECORDS, _BATCH_BYTES = 1_000, 500_000
+_ATTEMPT_S, _BACKOFF_S, _PATIENCE_S = 5, 0.2, 60
+#: No retry helps against these errors.
+_FINAL_ERRORS = (
+    "MESSAGE_TOO_LARGE",
+    "RECORD_LIST_TOO_LARGE",
+    "INVALID_RECORD",
+    "INVALID_TOPIC_EXCEPTION",
+    "OUT_OF_ORDER_SEQUENCE_NUMBER",
+    "TOPIC_AUTHORIZATION_FAILED",
+)
+
+
+class Record(NamedTuple):
+    """A committed record of a topic."""
+
+    key: bytes | None
+    value: bytes | None
+    headers: list[tuple[str, bytes | None]]
+    partition: int
+    offset: int
+
+
+def new_record(key: Data, value: Data, headers: Headers = ()) -> ClientRecord:
+    """Return a record for `Writer.write`, which gives it the time. Raises InputError."""
+    pairs = headers.items() if isinstance(headers, Mapping) else headers
+    encoded_headers = tuple((name.encode(), _bytes(data)) for name, data in pairs)
+    return ClientRecord(0, NOW_MS, _bytes(key), _bytes(value), encoded_headers)
+
+
+class Writer:
+    """Writes with acks=all, and retries during faults: for a minute, or until `is_over` is set if that is given."""
+
+    def __init__(self, server: ClusterServer, is_over: threading.Event | None = None) -> None:
+        self._server, self._is_over = server, is_over
+        self._producer: tuple[int, int] | None = None
+        self._sequences = Counter[tuple[str, int]]()
+        self._keyless = 0
+
+    def write(self, topic: str, records: Iterable[ClientRecord], partition: int | None) -> None:
+        """Return when all are acknowledged. A key chooses the partition as in librdkafka. Raises InputError."""
+        if not isinstance(topic, str) or not is_topic(topic):
+            raise InputError(f"topic {topic!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
+        partitions = _patiently(self._server, topic, partial(self._count_partitions, topic), self._is_over)
+        if partition is not None and partition not in range(partitions):
+            raise InputError(f"topic {topic}: it has no partition {partition!r:.20}; the last is {partitions - 1}")
+        shares: dict[int, list[ClientRecord]] = {}
+        now_ms = self._server.time_ms()
+        for record in records:
+            self._keyless += record.key is None
+            chosen = (self._keyless if record.key is None else zlib.crc32(record.key)) % partitions
+            stamped = record._replace(timestamp_ms=now_ms) if record.timestamp_ms == NOW_MS else record
+            shares.setdefault(chosen if partition is None else partition, []).append(stamped)
+        try:
+            for index, share in shares.items():
+                for batch in _batches(share):
+                    _patiently(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
+                    self._sequences[topic, index] += len(batch)
+        except InputError:
+            self._producer = None  # the last batch may have used its sequence numbers
+            raise
+
+    def _count_partitions(self, topic: str) -> int:
+        with self._server.locked() as execution:
+            number, brokers = _partitions(execution, topic), list(execution.cluster.running_brokers())
+            is_created = execution.context.properties["auto.create.topics.enable"] == "true"
+        if number:
+            return number
+        if brokers and not is_created:
+            raise InputError(f"topic {topic}: it does not exist; add it to the cluster's topics")
+        for broker_id in brokers[:1]:
+            self._ask(broker_id, _METADATA, struct.pack(">i", 1) + _string(topic))
+        raise LookupError("it does not exist")
+
+    def _produce(self, topic: str, index: int, records: list[ClientRecord]) -> None:
+        with self._server.locked() as execution:
+            leader = execution.newest_leader(f"{topic}-{index}")
+        if self._producer is None:
+            code, producer_id, epoch = struct.unpack(
+                ">4xhqh", self._ask(leader, _INIT_PRODUCER_ID, _NULL_STRING + struct.pack(">i", -1))
+            )
+            _check(topic, code)
+            self._producer = producer_id, epoch
+            self._sequences.clear()
+        batch = encoded(
+            BatchHeader(
+                last_offset_delta=len(records) - 1,
+                base_timestamp_ms=records[0].timestamp_ms,
+                max_timestamp_ms=max(record.timestamp_ms for record in records),
+                producer_id=self._producer[0],
+                producer_epoch=self._producer[1],
+                base_sequence=self._sequences[topic, index],
+            ),
+            records,
+        )
+        settings = _NULL_STRING + struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1)
+        partition = _string(topic) + struct.pack(">iii", 1, index, len(batch))
+        response = self._ask(leader, _PRODUCE, settings + partition + batch)
+        _check(topic, struct.unpack_from(">4x8xh", response, len(_string(topic)))[0])
+
+    def _ask(self, broker_id: int, api: tuple[int, int], body: bytes) -> bytes:
+        """Return the body of the response. The request leaves from the host of an instance that no fault holds."""
+        with self._server.locked() as execution:
+            instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
+        request = struct.pack(">hhi", *api, 0) + _string(OWN_CLIENT_ID) + body
+        return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
+
+
+def partitions_so_far(execution: WireExecution) -> set[str]:
+    """Return the partitions that have had a leader, also those of deleted topics."""
+    return {one.key for one in execution.recorder.events if isinstance(one, LeaderStart)}
+
+
+def why_unknown(server: ClusterServer, course: Course, topic: str) -> str | None:
+    """Return why the topic's name looks misspelt: it has never existed, and no pipeline has it."""
+    with server.locked() as execution:
+        known = {partition.rpartition("-")[0] for partition in partitions_so_far(execution)}
+        known.update(*(broker.image.topics for broker in execution.cluster.running_brokers().values()))
+    known.update(name for pipeline in course.pipelines for side in pipeline for name in side.split(",") if name)
+    if topic in known:
+        return None
+    near = nearest(topic, sorted(known))
+    advice = f"did you mean {near[0]}?" if near else "if it may stay empty, add it to topics="
+    return f"the test read the records of {topic!r:.60}, but there was never such a topic; {advice}"
+
+
+def read_topic(server: ClusterServer, topic: str) -> list[Record]:
+    """Return the committed records, partition after partition. Raises InputError if one stays without a leader."""
+    return [
+        Record(
+            one.key, one.value, [(name.decode(errors="replace"), value) for name, value in one.headers], index, offset
+        )
+        for index, offset, one in read_client_records(server, topic)
+    ]
+
+
+def read_client_records(server: ClusterServer, topic: str) -> list[tuple[int, int, ClientRecord]]:
+    """Like `read_topic`, and return the partition and the offset of each record as its client has sent it."""
+
+    def read() -> list[tuple[int, int, ClientRecord]]:
+        with server.locked() as execution:
+            if not execution.cluster.running_brokers():
+                raise LookupError("no broker is running")
+            logs = [
+                list(execution.committed_batches(f"{topic}-{index}")) for index in range(_partitions(execution, topic))
+            ]
+        return [
+            (index, offset, record)
+            for index, log in enumerate(logs)
+            for batch in without_undecided_and_aborted(log)
+            for offset, record in _records_of(execution, batch)
+        ]
+
+    return _patiently(server, topic, read)
+
+
+def without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
+    """Return the batches whose records a consumer with read_committed gets."""
+    kept, is_committed = [], dict[int, bool]()
+    for batch in reversed(log):
+        if batch.marker is not None:
+            is_committed[batch.producer_id] = batch.marker.committed
+        elif not batch.is_transactional or is_committed.get(batch.producer_id):
+            kept.append(batch)
+    return kept[::-1]
+
+
+def _records_of(execution: WireExecution, batch: RecordBatch) -> Iterator[tuple[int, ClientRecord]]:
+    left = {record.offset for record in batch.records}
+    for offset, one in enumerate(execution.records_of(batch.payload.name) if batch.payload else (), batch.base_offset):
+        if not batch.is_thinned or offset in left:
+            yield offset, one
+
+
+def _partitions(execution: WireExecution, topic: str) -> int:
+    images = [broker.image for broker in execution.cluster.running_brokers().values()]
+    return max(
+        (len(list(image.topic_partitions(image.topics[topic]))) for image in images if topic in image.topics), default=0
+    )
+
+
+def _batches(records: list[ClientRecord]) -> Iterator[list[ClientRecord]]:
+    batch, size = list[ClientRecord](), 0
+    for record in records:
+        own = sum(len(part or b"") for pair in ((record.key, record.value), *record.headers) for part in pair)
+        if batch and (len(batch) == _BATCH_RECORDS or size + own > _BATCH_BYTES):
+            yield batch
+            batch, size = [], 0
+        batch.append(record._replace(offset_delta=len(batch)))
+        size += own
+    yield batch
+
+
+def _patiently(
+    server: ClusterServer, topic: str, attempt: Callable[[], T], is_over: threading.Event | None = None
+) -> T:
+    deadline = server.monotonic_s() + _PATIENCE_S
+    while True:
+        try:
+            return attempt()
+        except (LookupError, OSError) as error:
+            if server.monotonic_s() > deadline if is_over is None else is_over.is_set():
+                raise InputError(
+                    f"topic {topic}: not available for {_PATIENCE_S} s: {error}; end the faults first"
+                ) from None
+        server.sleep(_BACKOFF_S)
+
+
+def _check(topic: str, code: int) -> None:
+    error = next(name for name, known in error_codes().items() if known == code) if code else None
+    if error in _FINAL_ERRORS:
+        raise InputError(f"topic {topic}: the cluster refused the records with {error}")
+    if error is not None:
+        raise LookupError(error)
+
+
+def _string(text: str) -> bytes:
+    return struct.pack(">h", len(text)) + text.encode()
+
+
+def _bytes(data: Data) -> bytes | None:
+    if not isinstance(data, Data):
+        raise InputError(f"{data!r:.60}: a key, a value or a header must be bytes, text or None")
+    return data.encode() if isinstance(data, str) else data

@@ -1,0 +1,226 @@
+"""Looks after the instances of an application in real time.
+
+Each instance is a process group. It is killed, stopped and continued as a whole. On Linux, processes that have left
+their group are found by a variable in their environment.
+"""
+
+import contextlib
+import os
+import secrets
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from fencepost.harness.application.processes.instances import (
+    STOP_S,
+    Command,
+    Instance,
+    Process,
+    Supervisor,
+    start_program,
+)
+from fencepost.harness.application.processes.output_tail import LinePipe, OutputTail
+from fencepost.harness.application.processes.signalled import Miss, Signalled
+from fencepost.harness.application.processes.survivors import SurvivorWatch
+from fencepost.harness.real.system.signals import deferred
+from fencepost.harness.wire.server import WireServer
+from fencepost.histories.event import Event
+
+#: The end of a process is noticed within this time. Each look costs CPU, which many runs at once lack.
+_POLL_S = 0.1
+_MARK = "FENCEPOST_EXEC"
+#: Kills the groups whose ids it has read once its input ends, as it does even if Fencepost is killed.
+_WATCHDOG = 'groups=; while read -r line; do groups=$line; done; [ -z "$groups" ] || kill -KILL $groups'
+
+
+class RealSupervisor(Supervisor):
+    """Looks after the processes in a thread of its own."""
+
+    def __init__(self, server: WireServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
+        self._mark = secrets.token_hex(8)
+        self._watches = [SurvivorWatch(server, index, f"{_MARK}={self._mark}".encode()) for index in range(number)]
+        self._is_due, self._is_over = threading.Event(), threading.Event()
+        with server.locked():
+            super().__init__(server, command, number, variables)
+            for index, watch in enumerate(self._watches):
+                server.watchers.setdefault(index, []).append(watch)
+        self._tail = OutputTail(command.output, command.guard)
+        self._lines: dict[int, LinePipe] = {}
+        self._thread = threading.Thread(target=self._run, name="fencepost supervisor", daemon=True)
+        self._watchdog = subprocess.Popen(
+            ["/bin/sh", "-c", _WATCHDOG],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            bufsize=0,
+        )
+
+    @property
+    def output(self) -> list[str]:
+        return list(self._tail.lines)
+
+    @property
+    def starved_share(self) -> float:
+        now_s, running = time.monotonic(), [(one.process, one.started_s) for one in self._instances.values()]
+        return max((_cpu_wait_s(one.pid) / (now_s - since_s) for one, since_s in running if one is not None), default=0)
+
+    def signalled(self) -> list[Signalled]:
+        self._look_for_survivors()
+        with self._server.locked():
+            stops = [one.stop for one in self._instances.values() if not self._is_closing]
+            found = []
+            for fault in self._signalled:
+                watch = self._watches[fault.instance]
+                is_stopping = fault in stops and watch.is_connected
+                found.append(replace(fault, miss=Miss.UNDECIDED if is_stopping else watch.miss_of(fault)))
+            return found
+
+    def start(self) -> None:
+        with _uninterrupted() as interrupted:
+            for instance in self._instances.values():
+                self._look_after(instance)
+            self._thread.start()
+        if interrupted.is_set():
+            raise KeyboardInterrupt
+
+    def wait(self, limit_s: float) -> bool:
+        return self._is_over.wait(min(limit_s, threading.TIMEOUT_MAX))
+
+    def close(self) -> None:
+        with _uninterrupted():
+            with self._server.locked():
+                self._is_closing = True
+                for watch in self._watches:
+                    watch.on_resume()
+            self._is_due.set()
+            if self._thread.is_alive():
+                self._thread.join()
+            self._end_processes()
+            self._decide_faults()
+            _kill_marked(f"{_MARK}={self._mark}".encode())
+            self._on_processes_changed()
+            self._watchdog.communicate()
+            self._tail.close()
+
+    def _run(self) -> None:
+        while not (self._is_closing or self.has_ended):
+            self._is_due.wait(_POLL_S)
+            self._is_due.clear()
+            self._look()
+            self._look_for_survivors()
+        if self.has_ended:
+            self._is_over.set()
+
+    def _look_for_survivors(self) -> bool:
+        """Return whether a kill is not yet decided."""
+        if not self._signalled:
+            return False
+        with self._server.locked():
+            for watch in self._watches:
+                watch.look()
+            return any(watch.is_waiting for watch in self._watches)
+
+    def _decide_faults(self) -> None:
+        """Wait for the evidence about the last faults. The processes outside the groups still run."""
+        deadline_s = time.monotonic() + STOP_S
+        for instance in self._instances.values():
+            while instance.stop is not None and instance.stop.miss is None:
+                with self._server.locked():
+                    if not self._watches[instance.number].is_connected:
+                        break
+                if time.monotonic() > deadline_s:
+                    instance.stop.miss = Miss.SURVIVED
+                time.sleep(_POLL_S)
+        with self._server.locked():
+            for watch in self._watches:
+                watch.stop_holding()
+        while self._look_for_survivors():
+            time.sleep(_POLL_S)
+        with self._server.locked():
+            for watch in self._watches:
+                watch.close()
+
+    def _on_event(self, event: Event) -> None:
+        instance = self._instances.get(event.node or 0)
+        if instance is None or instance.fault is None or self._is_closing:
+            super()._on_event(event)
+        else:
+            watch = self._watches[instance.number]
+            if event.f == "node-stopped":
+                watch.on_kill(instance.fault, instance.is_running)
+            super()._on_event(event)
+            if event.f == "node-paused" and instance.is_running:
+                watch.on_pause(instance.fault)
+            elif event.f == "node-resumed":
+                watch.on_resume()
+        if event.f == "node-started":
+            self._is_due.set()
+
+    def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
+        is_alone = len(self._instances) == 1 and self._command.output is not None
+        has_input = is_alone and not instance.starts and not os.isatty(0)
+        stdout = self._tail.stdout
+        if self._command.listener is not None:
+            self._lines[instance.number] = LinePipe(partial(self._command.listener, instance.number))
+            stdout = self._lines[instance.number].inlet
+        watch = self._watches[instance.number]
+        with self._server.locked():
+            watch.before_start()
+        process = start_program(
+            words,
+            {**variables, _MARK: self._mark},
+            stdin=None if has_input else subprocess.DEVNULL,
+            stdout=stdout,
+            stderr=self._tail.stderr,
+            start_new_session=True,
+        )
+        with self._server.locked():
+            watch.on_start(process.pid)
+        return process
+
+    def _signal(self, instance: Instance, *numbers: int) -> None:
+        for number in numbers if instance.process is not None else ():
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.killpg(instance.process.pid, number)  # type: ignore[union-attr]
+
+    def _read_last_lines(self, instance: Instance) -> None:
+        if instance.number in self._lines:
+            self._lines.pop(instance.number).close()
+
+    def _on_processes_changed(self) -> None:
+        assert self._watchdog.stdin is not None
+        groups = [f"-{instance.process.pid}" for instance in self._instances.values() if instance.process is not None]
+        with contextlib.suppress(OSError):
+            self._watchdog.stdin.write(f"{' '.join(groups)}\n".encode())
+
+
+def _uninterrupted() -> contextlib.AbstractContextManager[threading.Event]:
+    """Only the main thread gets signals, and may defer them."""
+    is_main = threading.current_thread() is threading.main_thread()
+    return deferred() if is_main else contextlib.nullcontext(threading.Event())
+
+
+def _cpu_wait_s(pid: int) -> float:
+    """Return how long the most delayed thread of a process or of its descendants was ready to run. Only Linux knows."""
+    longest_s = 0.0
+    with contextlib.suppress(OSError, ValueError, IndexError):
+        for task in Path(f"/proc/{pid}/task").iterdir():
+            longest_s = max(longest_s, int((task / "schedstat").read_text().split()[1]) / 1e9)
+            with contextlib.suppress(FileNotFoundError):
+                longest_s = max([longest_s, *map(_cpu_wait_s, map(int, (task / "children").read_text().split()))])
+    return longest_s
+
+
+def _kill_marked(mark: bytes) -> None:
+    """Kill the processes that have inherited this variable from an instance."""
+    for path in Path("/proc").glob("[0-9]*/environ") if sys.platform == "linux" else ():
+        with contextlib.suppress(OSError):
+            if mark in path.read_bytes().split(b"\0"):
+                os.kill(int(path.parent.name), signal.SIGKILL)

@@ -1,0 +1,217 @@
+"""Checks that the signals of faults reach the Kafka client of an instance, in real time.
+
+A signal goes to the process group of the command. A launcher such as `docker run` has its client elsewhere. The
+evidence comes from the client's TCP connections, so it does not depend on the requests that the client uses.
+
+- The kernel closes the connections of a killed process. So the cluster's end of each is kept open after a kill, without
+  responses. A connection that is still open when the group is gone belongs to a survivor.
+- A paused client is silent, but so is one that waits for a response. So each connection must belong to the group. Where
+  the system does not show that, a request that comes after the sockets were drained reveals the client.
+- If the instance has no connection at a fault, its other connections show whether its client runs in the group.
+"""
+
+import contextlib
+import socket
+import time
+from dataclasses import dataclass, field
+from weakref import WeakKeyDictionary
+
+from fencepost.harness.application.processes.signalled import Miss, Signalled
+from fencepost.harness.application.processes.socket_holders import Holder, holder_of, is_group_alive
+from fencepost.harness.wire.server import WireServer
+
+#: A client may outlive its group for this long, for example until the death of its parent kills it.
+_GRACE_S = 0.5
+#: On a busy machine, a killed process may take this long to exit, and a process this long to stop all its threads.
+_EXIT_S, _STOP_S = 10.0, 1.0
+_READ_BYTES, _MOST_READS = 1 << 20, 64
+
+
+@dataclass(slots=True, eq=False)
+class _Kill:
+    """A kill whose connections are watched.
+
+    has_process: the group got SIGKILL. latest_s: until when the group may take to exit.
+    held: duplicates of the cluster's sockets, which keep the connections open.
+    deadline_s: when a connection that is still open counts as a survivor's. has_closed: a connection has been closed.
+    """
+
+    fault: Signalled
+    group: int
+    has_process: bool
+    latest_s: float
+    deadline_s: float
+    held: list[socket.socket] = field(default_factory=list)
+    has_closed: bool = False
+
+
+@dataclass(slots=True)
+class _Pause:
+    """A pause that lasts. is_drained: the cluster has read all that the client had sent before it."""
+
+    fault: Signalled
+    began_s: float
+    is_drained: bool = False
+
+
+class SurvivorWatch:
+    """Watches the connections of one instance. Call it with the cluster's lock.
+
+    mark: the variable that the program's processes have in their environment.
+    """
+
+    def __init__(self, server: WireServer, instance: int, mark: bytes) -> None:
+        self._server, self._instance, self._mark = server, instance, mark
+        self._group: int | None = None
+        self._holders = WeakKeyDictionary[socket.socket, Holder]()
+        self._kills: list[_Kill] = []
+        #: The kill after which no new process has been started.
+        self._down: _Kill | None = None
+        self._pause: _Pause | None = None
+        #: The pauses that found no connection of the program.
+        self._unseen: list[Signalled] = []
+        #: Who has had the connections that were examined. A lookup takes milliseconds, so few are.
+        self._seen: set[Holder] = set()
+        self._examines_next = True
+
+    def on_start(self, group: int) -> None:
+        """Note that the instance has a new process."""
+        self._group = group
+
+    def before_start(self) -> None:
+        """Note that connections may belong to a new process from now on."""
+        self._down = self._group = self._pause = None
+
+    def stop_holding(self) -> None:
+        """Keep no further connection open, because the run ends."""
+        self._down = None
+
+    def on_kill(self, fault: Signalled, has_process: bool) -> None:
+        """Note that the instance's host has stopped. The cluster has not yet closed its sockets.
+
+        has_process: the group gets SIGKILL now. Otherwise it has ended, for example after SIGTERM.
+        """
+        if self._group is None or self._down is not None:
+            return
+        now_s = time.monotonic()
+        self._down = _Kill(fault, self._group, has_process, now_s + _EXIT_S, now_s + _GRACE_S)
+        self._pause, self._examines_next = None, True
+        self._kills.append(self._down)
+        for connection in self._server.sockets_of(self._instance):
+            self.on_connection(connection)
+
+    def on_pause(self, fault: Signalled) -> None:
+        """Note that the group has got SIGSTOP."""
+        self._pause = _Pause(fault, time.monotonic())
+        holders = set(map(self._holder, self._server.sockets_of(self._instance)))
+        if Holder.OUTSIDE in holders:
+            fault.miss = Miss.NOT_REACHED
+        elif Holder.GROUP not in holders:
+            self._unseen.append(fault)
+            self._examines_next = True
+
+    def on_resume(self) -> None:
+        """Note that the group has got SIGCONT."""
+        self._pause = None
+
+    def on_connection(self, connection: socket.socket) -> None:
+        """Keep a connection open if it was made before the next process starts."""
+        kill = self._down
+        if kill is not None and kill.fault.miss is None:
+            with contextlib.suppress(OSError):
+                kill.held.append(connection.dup())
+            kill.deadline_s = time.monotonic() + _GRACE_S
+
+    def on_data(self, connection: socket.socket) -> None:
+        """Note that a client has sent something."""
+        if self._group is None or self._down is not None or not (self._examines_next or self._pause):
+            return
+        holder = self._holder(connection)
+        if holder not in (Holder.TEST, Holder.GONE):
+            self._seen.add(holder)
+            self._examines_next = holder is Holder.UNKNOWN
+        pause = self._pause
+        is_unknown = holder in (Holder.UNKNOWN, Holder.GONE)
+        if pause is not None and (holder is Holder.OUTSIDE or (is_unknown and pause.is_drained)):
+            pause.fault.miss = Miss.NOT_REACHED
+
+    def look(self) -> None:
+        """Check the kills and the pause that are not yet decided."""
+        for kill in self._kills:
+            if kill.held:
+                self._check(kill)
+        pause = self._pause
+        if pause is not None and not pause.is_drained and time.monotonic() > pause.began_s + _STOP_S:
+            pause.is_drained = not any(map(_has_unread, self._server.sockets_of(self._instance)))
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a kill is not yet decided."""
+        return any(kill.held for kill in self._kills)
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether a connection is open that is not the test's own."""
+        return any(self._holder(one) is not Holder.TEST for one in self._server.sockets_of(self._instance))
+
+    def miss_of(self, fault: Signalled) -> Miss | None:
+        """Return why a fault is not known to have hit the client, by the evidence so far."""
+        kills = [kill for kill in self._kills if kill.fault is fault]
+        if fault.miss is not None:
+            return fault.miss
+        if any(kill.held for kill in kills):
+            return Miss.UNDECIDED
+        if not self._seen:
+            return Miss.NEVER_CONNECTED
+        is_unseen = fault in self._unseen or any(kill.has_process and not kill.has_closed for kill in kills)
+        return Miss.NOT_REACHED if is_unseen and Holder.OUTSIDE in self._seen else None
+
+    def close(self) -> None:
+        """Stop watching."""
+        self._server.watchers[self._instance].remove(self)
+
+    def _holder(self, connection: socket.socket) -> Holder:
+        if self._group is None:
+            return Holder.UNKNOWN
+        if connection not in self._holders:
+            self._holders[connection] = holder_of(connection, self._group, self._mark)
+        return self._holders[connection]
+
+    def _check(self, kill: _Kill) -> None:
+        # The order matters: a group that is gone now has closed its connections before they are read below.
+        now_s = time.monotonic()
+        if now_s < kill.latest_s and is_group_alive(kill.group):
+            kill.deadline_s = now_s + _GRACE_S
+        for connection in list(kill.held):
+            is_closed = _drain(connection)
+            kill.has_closed |= is_closed
+            if not is_closed and connection not in self._holders:
+                self._holders[connection] = holder_of(connection, kill.group, self._mark)
+            if is_closed or self._holders[connection] is Holder.TEST:
+                kill.held.remove(connection)
+                connection.close()
+        if kill.held and now_s > kill.deadline_s:
+            kill.fault.miss = Miss.SURVIVED
+            _release(kill)
+
+
+def _release(kill: _Kill) -> None:
+    while kill.held:
+        kill.held.pop().close()
+
+
+def _drain(connection: socket.socket) -> bool:
+    """Discard what the client has sent, and return whether it has closed the connection."""
+    try:
+        return any(not connection.recv(_READ_BYTES) for _ in range(_MOST_READS))
+    except BlockingIOError:
+        return False
+    except OSError:
+        return True
+
+
+def _has_unread(connection: socket.socket) -> bool:
+    try:
+        return bool(connection.recv(1, socket.MSG_PEEK))
+    except OSError:
+        return False

@@ -1,0 +1,1 @@
+"""What a run of an application has shown, and the verdict about it."""

@@ -1,0 +1,100 @@
+"""Finds the faults and scenarios that did not test the application."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.scenarios import SCENARIOS
+from fencepost.harness.application.deployment.security import why_shut_out
+from fencepost.harness.application.deployment.topic_access import partitions_so_far
+from fencepost.harness.application.results.missed_processes import idle_scenarios, missed_processes
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.recording import Kind
+from fencepost.histories.suggestions import nearest
+from fencepost.histories.vocabulary import EndedEarly
+
+
+def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], list[Gap]]:
+    """Return the scenarios that did not happen, and the gaps: for these, and for other faults that had no effect."""
+    events, faults = execution.recorder.events, execution.spec.faults or []
+    ended = {event.ended for event in events if isinstance(event, EndedEarly)}
+    injected = injected_faults(events)
+    unmet = {index for index, fault in enumerate(faults) if index not in (ended if fault.get("until") else injected)}
+    missed = [
+        name
+        for name, indexes in course.scenarios
+        if not unmet.isdisjoint(indexes) or not SCENARIOS[name].has_happened(events)
+    ]
+    reasons = [f"the scenario {name} did not happen: the application must {SCENARIOS[name].needs}" for name in missed]
+    if why_shut_out(execution, course.used_apis):
+        reasons.clear()  # that is the reason, and has its own gap
+    reasons += missed_processes(execution, course)
+    others = (unmet & injected).difference(*(indexes for _, indexes in course.scenarios))
+    reasons += [f"fault {index} never reached its until" for index in sorted(others) if "draws" not in faults[index]]
+    reasons += [
+        f"fault {index}, {faults[index]['kind']}, was not injected: {why}"
+        for index in sorted(unmet.difference(injected, course.refused, *(indexes for _, indexes in course.scenarios)))
+        if "draws" not in faults[index] and (why := unknown_partition(execution, faults[index]))
+    ]
+    if _has_missed_all_faults(execution, course.first_event):
+        reasons.append(
+            "all faults had ended before the application connected; let them last longer, or wait for a "
+            "point such as application:working"
+        )
+    missed += sorted(idle_scenarios(execution, course).difference(missed))
+    return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
+
+
+def unknown_partition(execution: WireExecution, fault: Mapping[str, Any]) -> str | None:
+    """Return a sentence if the fault names a partition that has never existed."""
+    name = fault.get("target", {}).get("partition") or fault.get("partition")
+    known = sorted(partitions_so_far(execution))
+    if name is None or name in known or name.startswith("__"):
+        return None
+    own = [one for one in known if not one.startswith("__")]
+    near = nearest(name, own)
+    return f"there is no partition {name}; " + (f"did you mean {near[0]}?" if near else "create its topic first")
+
+
+def why_not_connected(execution: WireExecution, course: Course, was_started: bool) -> str | None:
+    """Return a sentence if the application could not connect, or never did. was_started: by Fencepost."""
+    if (why := why_shut_out(execution, course.used_apis)) is not None:
+        return f"the application could not connect: {why}"
+    if course.used_apis:
+        return None
+    refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
+    if not was_started and course.failures:
+        return "the application never connected, because it was not started"
+    if not was_started:
+        return f"the application never connected{refused}; it must use the cluster's bootstrap servers"
+    if course.failures and not course.was_stopped:
+        return f"the application had never connected by then{refused}"
+    ended = "" if course.was_stopped else " ended, and had"
+    return f"the application{ended} never connected{refused}; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"
+
+
+def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:
+    """Whether faults were injected, and the last of them ended before the application's first connection."""
+    events = execution.recorder.events
+    setup_us = events[first_event - 1].time_us if first_event else 0
+    opened_us = next(
+        (
+            one.time_us
+            for one in execution.inputs
+            if one.kind == Kind.OPEN
+            and one.time_us > setup_us
+            and one.connection not in execution.gateway.own_connections
+        ),
+        0,
+    )
+    heals_us = [one.time_us for one in execution.inputs if one.kind == Kind.END_FAULTS]
+    faults, ends_us = execution.spec.faults or [], dict[int, int]()
+    for event in events[first_event:]:
+        if isinstance(event, EndedEarly):
+            ends_us[event.ended] = event.time_us
+        for index in injected_faults([event]):
+            end_us = opened_us if faults[index].get("remains") else event.time_us + faults[index].get("duration_us", 0)
+            ends_us[index] = min([end_us, *(heal_us for heal_us in heals_us if heal_us > event.time_us)])
+    return bool(ends_us) and max(ends_us.values()) < opened_us

@@ -1,0 +1,140 @@
+"""Finds the faults that were to kill, stop or pause the application, and are not known to have hit it.
+
+A client that went on always prevents VALID, and so does a requested fault that found no client. A generated fault that
+found none is like one that was skipped: the run counts if another fault had an effect.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.scenarios import SCENARIOS
+from fencepost.harness.application.processes.signalled import Miss, is_process_fault
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppProduce, Injected
+
+_OWN_PROCESS = "start the client's own process, not a launcher such as `docker run` or `setsid`"
+_EXPLANATIONS = {
+    Miss.NO_PROCESS: "the instance had no running process; let the fault wait for a point such as application:working",
+    Miss.NEVER_CONNECTED: "the instance never connected; its client must use KAFKA_BOOTSTRAP_SERVERS",
+    Miss.SURVIVED: f"its connection stayed open after the command had ended; {_OWN_PROCESS}",
+    Miss.SAME_ID: f"it went on with the same member or producer id; {_OWN_PROCESS}",
+    Miss.NOT_REACHED: f"it runs outside the command's process group; {_OWN_PROCESS}",
+    Miss.IGNORED: "it ignored SIGTERM until the run ended; handle that signal, or let the fault end earlier",
+    Miss.UNDECIDED: "it has not closed its connections yet; ask for the verdict again later",
+}
+_NOT_STARTED = "Fencepost did not start the client; run it with `fencepost exec` or live_cluster.start(command)"
+
+
+class _Missed(NamedTuple):
+    """One fault that has missed one instance. is_tolerated: it gives a note instead of a gap."""
+
+    event: Injected
+    instance: int
+    miss: Miss
+    scenario: str | None
+    is_tolerated: bool
+
+
+def missed_processes(execution: WireExecution, course: Course) -> list[str]:
+    """Return the reasons against VALID, one for each way in which faults have missed."""
+    return _sentences([one for one in _missed(execution, course) if not one.is_tolerated], course)
+
+
+def idle_scenarios(execution: WireExecution, course: Course) -> set[str]:
+    """Return the scenarios that did not happen, because their instance had no running process."""
+    missed = [one for one in _missed(execution, course) if one.miss is Miss.NO_PROCESS and not one.is_tolerated]
+    return {one.scenario for one in missed if one.scenario is not None}
+
+
+def process_notes(execution: WireExecution, course: Course) -> list[str]:
+    """Return notes about the faults that hit no process, and do not prevent VALID."""
+    tolerated = [one for one in _missed(execution, course) if one.is_tolerated]
+    if tolerated and course.signalled is None:
+        return ["the faults for the application hit only its connections, because Fencepost did not start it"]
+    return ["a generated fault for an instance found no running client"] if tolerated else []
+
+
+def _missed(execution: WireExecution, course: Course) -> list[_Missed]:
+    events, faults = execution.recorder.events, execution.spec.faults or []
+    instances = {host.node_id: number for number, host in enumerate(execution.hosts)}
+    scenarios = {index: name for name, indexes in course.scenarios for index in indexes}
+    found = []
+    for event in filter(is_process_fault, events):
+        scenario = None if event.fault is None else scenarios.get(event.fault)
+        for instance in [instances[node] for node in event.nodes if node in instances]:
+            miss = _miss_of(event, instance, course)
+            is_crash = scenario is not None and SCENARIOS[scenario].kills and event.f == "kill"
+            if miss is None and is_crash and _keeps_its_id(events, event, instance):
+                miss = Miss.SAME_ID
+            if miss is not None and not _is_meant(event, miss, scenario, course):
+                found.append(_Missed(event, instance, miss, scenario, False))
+    has_other_faults = bool(injected_faults(events) - {one.event.fault for one in found})
+
+    def is_tolerated(one: _Missed) -> bool:
+        if course.signalled is None:
+            # For the cluster, held connections look like a paused client. Closed ones do not look like a crash.
+            return has_trait(one.event.f, Trait.PAUSES_PROCESS)
+        is_generated = one.event.fault is None or "draws" in faults[one.event.fault]
+        return is_generated and one.miss.is_idle and has_other_faults
+
+    return [one._replace(is_tolerated=is_tolerated(one)) for one in found]
+
+
+def _miss_of(event: Injected, instance: int, course: Course) -> Miss | None:
+    """An instance may run several commands. The fault must hit a client in one of them, and no client may go on."""
+    misses = [one.miss for one in course.signalled or () if (one.event, one.instance) == (event.index, instance)]
+    for miss in misses:
+        if miss is not None and not miss.is_idle:
+            return miss
+    return None if None in misses else next(iter(misses), Miss.NO_PROCESS)
+
+
+def _keeps_its_id(events: Sequence[Event], kill: Injected, instance: int) -> bool:
+    """Whether the member or the producer whose request triggered a kill has sent another one under the same id."""
+    requests = [event for event in events if event.type == INVOKE and isinstance(event, AppProduce | AppCommit)]
+    # The feed and the other instances go on, and one of them may have sent the last request before the kill.
+    requests = [one for one in requests if one.client_id != OWN_CLIENT_ID and one.instance == instance]
+    before = [event for event in requests if event.index < kill.index]
+    client = _client_of(before[-1]) if before else None
+    return client is not None and any(_client_of(event) == client for event in requests[len(before) :])
+
+
+def _client_of(request: AppProduce | AppCommit) -> str | int | None:
+    """Return an id that a new process cannot have. A transactional id keeps its producer id."""
+    own_id = request.producer[0] if request.producer and request.transactional_id is None else None
+    return (isinstance(request, AppCommit) and request.member) or own_id
+
+
+def _is_meant(event: Injected, miss: Miss, scenario: str | None, course: Course) -> bool:
+    """Whether a scenario only delays the start of an instance, or is refused with a message of its own."""
+    if scenario is None or miss is not Miss.NO_PROCESS:
+        return False
+    if SCENARIOS[scenario].kills:
+        return course.signalled is None
+    return has_trait(event.f, Trait.KILLS_PROCESS)
+
+
+def _sentences(missed: Sequence[_Missed], course: Course) -> list[str]:
+    sentences = []
+    for miss in Miss:
+        if same := [one for one in missed if one.miss is miss]:
+            event, instance, _, scenario, _ = same[0]
+            fault = f"the scenario {scenario}" if scenario else f"fault {event.fault}, {event.f},"
+            more = f" (and {len(same) - 1} more)" if same[1:] else ""
+            why = _NOT_STARTED if course.signalled is None else _EXPLANATIONS[miss]
+            sentences.append(
+                f"{fault} did not {_verb(event)} the Kafka client of instance {instance} at "
+                f"{seconds(event.time_us)}{more}: {why}"
+            )
+    return sentences
+
+
+def _verb(event: Injected) -> str:
+    if has_trait(event.f, Trait.PAUSES_PROCESS):
+        return "pause"
+    return "stop" if has_trait(event.f, Trait.SHUTS_DOWN_PROCESS) else "kill"

@@ -1,0 +1,101 @@
+"""What an application does in a run without faults. Seeds aim their faults by it."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.vocabulary import (
+    OWN_CLIENT_ID,
+    AppAssignment,
+    AppCommit,
+    AppEndTransaction,
+    AppFetch,
+    AppInitProducer,
+    AppJoin,
+    AppProduce,
+    AppRequest,
+    LeaderStart,
+)
+from fencepost.nemesis.core.events import APPLICATION
+
+
+@dataclass(frozen=True, slots=True)
+class Profile:
+    """points: each `application:` point that it reaches, also with its topic -> how often.
+
+    partitions: those that it uses, with those of the coordinators. apis: its requests, such as `produce`.
+    timeouts_us: those that its clients send: of a write, a session and a transaction.
+    brokers: their ids. has_spare_broker: all partitions stay writable while any one broker is down.
+    committing: the groups that commit offsets.
+    """
+
+    points: Mapping[str, int]
+    partitions: tuple[str, ...] = ()
+    apis: frozenset[str] = frozenset()
+    timeouts_us: tuple[int, ...] = ()
+    brokers: tuple[int, ...] = (1, 2, 3)
+    has_spare_broker: bool = True
+    mode: str = "kraft"
+    committing: tuple[str, ...] = ()
+
+
+def profile_of(result: ApplicationResult) -> Profile:
+    """Read the profile from a run's history."""
+    facts, events = result.run.header["application"], result.events
+    requests = [
+        event
+        for event in events[facts["first_event"] : facts.get("last_event")]
+        if isinstance(event, AppRequest) and event.client_id != OWN_CLIENT_ID
+    ]
+    # A request with several partitions has an event for each, and reaches a point once.
+    reached = {(point, one.connection, one.time_us) for one in requests for point in _points(one)}
+    points = Counter(sorted(APPLICATION + point for point, _, _ in reached))
+    leaders = {event.key: event for event in events if isinstance(event, LeaderStart)}
+    used = {one.key for one in requests if isinstance(one, AppProduce | AppFetch)}
+    internal = {OFFSETS_TOPIC: AppCommit | AppAssignment, TRANSACTIONS_TOPIC: AppEndTransaction}
+    for topic, kinds in internal.items():
+        if any(isinstance(one, kinds) for one in requests):
+            used |= {key for key in leaders if key.startswith(topic)}
+    return Profile(
+        dict(points),
+        tuple(sorted(used)),
+        frozenset(result.data["application"]["requests_used"]),
+        timeouts_us_of(requests),
+        tuple(result.run.header["brokers"]),
+        all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
+        result.run.spec.mode,
+        tuple(sorted({one.key for one in requests if isinstance(one, AppCommit)})),
+    )
+
+
+def timeouts_us_of(events: Iterable[Event]) -> tuple[int, ...]:
+    """Return the timeouts of writes, sessions and transactions that clients have sent, the shortest first."""
+    found_ms = set[int | None]()
+    for event in events:
+        if isinstance(event, AppRequest) and event.type == INVOKE and event.client_id != OWN_CLIENT_ID:
+            if isinstance(event, AppJoin):
+                found_ms.add(event.session_timeout_ms)
+            elif isinstance(event, AppProduce) or (isinstance(event, AppInitProducer) and event.key):
+                found_ms.add(event.timeout_ms)
+    return tuple(sorted(1000 * one for one in found_ms if one is not None and one > 0))
+
+
+def _points(request: AppRequest) -> Iterator[str]:
+    """Yield the points of `nemesis.core.events` that an event stands for."""
+    topic = request.key.rpartition("-")[0]
+    if isinstance(request, AppProduce) and request.type == OK:
+        yield from ("producing", f"producing:{topic}", "working")
+        if request.acks:
+            yield from ("acknowledged", f"acknowledged:{topic}", "processed")
+            yield from ["acknowledged-in-transaction"] * (request.transactional_id is not None)
+    elif isinstance(request, AppFetch) and request.type == OK:
+        yield from ("fetched", f"fetched:{topic}", "working")
+    elif isinstance(request, AppCommit) and request.type == OK:
+        yield from ("sending-commit", "committing", "committed", "processed")
+    elif isinstance(request, AppEndTransaction) and request.type == OK:
+        yield from ("ending-transaction", "ended-transaction")
+    elif isinstance(request, AppAssignment) and request.type == OK:
+        yield "assigned"

@@ -1,0 +1,84 @@
+"""Reads the records of a finished run, of which its history has only hashes: its outputs, and a violation's keys."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import chain
+
+from fencepost.checkers.kafka.application.baseline import IDS, by_key
+from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.application.rules import KEY_ORDER
+from fencepost.harness.application.deployment.course import Course, Outputs
+from fencepost.harness.wire.contents import UNREADABLE, ContentSpec
+from fencepost.harness.wire.execution import WireExecution
+
+_MAX_CHARACTERS = 60
+
+
+def outputs_of(execution: WireExecution, course: Course) -> Outputs:
+    """Return the committed records of the pipelines' outputs, from the logs of a finished run."""
+    outputs: Outputs = {topic: [] for _, sinks in Facts(course.pipelines).topics for topic in sinks}
+    logs = {event.key or "": event.value for event in execution.recorder.events if event.f == "app-log"}
+    for partition, log in sorted(logs.items()):
+        if (topic := partition.rpartition("-")[0]) in outputs:
+            outputs[topic] += [
+                (record.key, record.value)
+                for name, _, state in log["batches"]
+                if state == "committed"
+                for record in execution.records_of(name)
+            ]
+    if course.output_ids is not None:
+        outputs[IDS] = [(name.encode(errors="replace"), None) for name in sorted(course.output_ids)]
+    return outputs
+
+
+def disagreement(course: Course, one: Outputs, other: Outputs) -> str | None:
+    """Return why the outputs of two runs without faults cannot serve as a baseline, or None if they agree."""
+    for topic, records in one.items():
+        others = other.get(topic, [])
+        if dict(records) != dict(others) if course.expect == "final" else Counter(records) != Counter(others):
+            return (
+                f"two runs without faults wrote different records to {topic}, so there is no baseline; take times "
+                "and random values out of the output, or use --expect each or --verify"
+            )
+        is_ordered = course.expect != "final" and not Facts(allow=course.allow).allows(KEY_ORDER, topic)
+        if is_ordered and {**by_key(records), None: []} != {**by_key(others), None: []}:
+            return (
+                f"two runs without faults wrote the records of one key to {topic} in different orders, so there is "
+                f"no baseline; if any order is right, use --allow reordering:{topic}"
+            )
+    return None
+
+
+def keys_of(execution: WireExecution, course: Course, records: Sequence[str]) -> list[str]:
+    """Return a key for each of `Violation.records` that has one. An id that is not the key follows in parentheses."""
+    contents = execution.wire_spec.contents or ContentSpec()
+    found: dict[str, str] = {}
+    for name in records:
+        batch, _, place = name.partition("#")
+        with suppress(IndexError, *UNREADABLE):
+            if place:
+                record = execution.records_of(batch)[int(place)]
+                own_id = contents.id_of(record) if contents.id_topics and contents.id_field != "key" else None
+                found[name] = _text(record.key) + ("" if own_id is None else f" (id {_text(own_id)})")
+    hashes = {name for name in records if "#" not in name}
+    for key in _candidates(execution, course) if hashes else ():
+        if (name := str(contents.hashes([key])[0])) in hashes:
+            found[name] = _text(key)
+            hashes.remove(name)
+        if not hashes:
+            break
+    return list(dict.fromkeys(found[name] for name in records if name in found))
+
+
+def _candidates(execution: WireExecution, course: Course) -> Iterator[bytes | None]:
+    yield from (one.encode(errors="replace") for one in chain(course.input_ids or (), course.output_ids or ()))
+    yield from (key for records in (course.baseline or {}).values() for key, _ in records)
+    for batch in execution.context.batches:
+        with suppress(*UNREADABLE):
+            yield from [record.key for record in execution.records_of(batch)]
+
+
+def _text(key: bytes | None) -> str:
+    text = "(no key)" if key is None else key[: 4 * _MAX_CHARACTERS].decode(errors="backslashreplace")
+    return text if len(text) <= _MAX_CHARACTERS else f"{text[:_MAX_CHARACTERS]}..."

@@ -1,0 +1,233 @@
+"""The verdict about an application, and the stored run."""
+
+import io
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.kafka.application.rules import VERIFIED
+from fencepost.harness.application.deployment.course import Course, Outputs, final_header
+from fencepost.harness.application.results import summary
+from fencepost.harness.application.results.missed_faults import missed_faults
+from fencepost.harness.application.results.missed_processes import process_notes
+from fencepost.harness.application.results.python_terms import in_python_terms
+from fencepost.harness.application.results.records import disagreement, keys_of, outputs_of
+from fencepost.harness.report.writing import CheckedRun, write_report
+from fencepost.harness.runs.run import RunResult, finish, report
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.terminal import output
+from fencepost.harness.terminal.screen import Screen
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.recording import Recording, write_recording
+from fencepost.harness.wire.server import Lag
+from fencepost.histories.errors import FencepostError
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.store import RECORDING, RESULTS, RunWriter, read_json
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppEndTransaction, AppFetch, AppProduce
+
+#: The fields of a violation that hold the application's own text.
+_PRIVATE = ("keys", "output")
+
+
+@dataclass(slots=True)
+class ApplicationResult:
+    """data: the verdict with its violations and evidence, as `fencepost exec --json` prints it."""
+
+    data: dict[str, Any]
+    _run: RunResult
+    _execution: WireExecution
+    _course: Course
+    _lag: Lag
+
+    @property
+    def verdict(self) -> str:
+        """`valid`, `invalid` or `unknown`. Only `valid` is true."""
+        return self._run.verdict
+
+    @property
+    def events(self) -> Sequence[Event]:
+        """The history."""
+        return self._run.events
+
+    @property
+    def run(self) -> RunResult:
+        """The checked run, with its header and its spec."""
+        return self._run
+
+    @property
+    def recording(self) -> Recording:
+        """All that the clients sent."""
+        return self._execution.recording
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether Ctrl-C has ended the run."""
+        return self._course.is_interrupted
+
+    def __bool__(self) -> bool:
+        """Whether the verdict is `valid`, so that `assert cluster.result()` checks the run."""
+        return bool(self._run)
+
+    def outputs(self) -> Outputs:
+        """Return the records of the pipelines' outputs, to serve as the baseline of another run."""
+        return outputs_of(self._execution, self._course)
+
+    def disagreement(self, other: Outputs) -> str | None:
+        """Return why this run and another without faults cannot serve as a baseline, or None if they agree."""
+        return disagreement(self._course, other, self.outputs())
+
+    def with_gap(self, gap: Gap) -> "ApplicationResult":
+        """Return the result of the same run with one more reason against VALID."""
+        self._course.gaps.append(gap)
+        return check_application(self._execution, self._course, self._lag)
+
+    def shown_violations(self) -> list[dict[str, Any]]:
+        """Return the violations without the steps of the cluster, where the message has the application's cause."""
+        return summary.shown_violations(self.data)
+
+    def store(self, store: Path, name: str, with_records: bool, subject: str = "") -> None:
+        """Store the run with its report. `data` then has `run_directory`, or says in `unstored` why not.
+
+        Without the records, their keys and the output of the commands are not stored either.
+        subject: what was tested, such as the command. Only a run of the same subject and spec is replaced.
+        """
+        run, data = self._run, self.data
+        identity = sha256(json.dumps([subject, run.spec.to_data()], sort_keys=True).encode()).hexdigest()[:16]
+        data["application"] |= {"has_records": with_records, "identity": identity}
+        kept = data
+        if not with_records:
+            violations = list(map(without_records, data["violations"]))
+            kept = data | {"application": {**data["application"], "output": []}, "violations": violations}
+        try:
+            with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has, identity)) as writer:
+                writer.history(run.header, run.events)
+                files = self._course.files | {RECORDING: partial(write_recording, self.recording)}
+                for file, write in files.items() if with_records else ():
+                    writer.add(file, write)
+                directory = writer.finish(kept, "fencepost replay" if with_records else "fencepost check")
+            replay = output.replay_line(str(directory))
+            stored = {
+                "run_directory": str(directory),
+                "replay": replay if with_records else replay.replace(" replay ", " check ", 1),
+            }
+            data |= stored
+            write_report(CheckedRun(directory, kept | stored, run.header, run.events))
+        except FencepostError as error:
+            data["unstored"] = str(error)
+
+    def details(self) -> list[str]:
+        """Return the keys of the records that the violations are about, and the end of the commands' output."""
+        return summary.details(self.data)
+
+    def add_rows(self, screen: Screen) -> None:
+        """Add the verdict and what was checked."""
+        summary.add_result(screen, self.data)
+
+    def words(self) -> str:
+        """Return the verdict, what was checked, and where the run is stored."""
+        text = io.StringIO()
+        self.add_rows(screen := Screen(Printer(text)))
+        summary.add_stored(screen, self.data)
+        screen.show()
+        return text.getvalue()
+
+    def python_words(self) -> str:
+        """Like `words`, with the arguments of `LiveCluster` and of the fixtures in place of the options of `exec`."""
+        words = replace(self, data=in_python_terms(self.data, self._course.is_virtual)).words()
+        return words.replace("; --no-records leaves", "; records=False leaves")
+
+
+def _has(identity: str, directory: Path) -> bool:
+    try:
+        return bool(read_json(directory / RESULTS)["application"]["identity"] == identity)
+    except (FencepostError, KeyError, TypeError):
+        return False
+
+
+def without_records(violation: dict[str, Any]) -> dict[str, Any]:
+    """Return a violation without the application's own text."""
+    return {name: value for name, value in violation.items() if name not in _PRIVATE}
+
+
+def _fetched(events: Sequence[Event]) -> int:
+    """Return the number of different records that the application's consumers got."""
+    batches = {
+        (event.key, base, end)
+        for event in events
+        if isinstance(event, AppFetch) and event.client_id != OWN_CLIENT_ID
+        for name, base, end in event.batches
+        if name is not None
+    }
+    return sum(end - base for _, base, end in batches)
+
+
+def check_application(
+    execution: WireExecution, course: Course, lag: Lag, watch: ProgressListener = NO_PROGRESS
+) -> ApplicationResult:
+    """Check a finished run. watch: receives progress reports."""
+    cluster, events = execution.cluster, execution.recorder.events
+    missed, fault_gaps = missed_faults(execution, course)
+    limits = [Gap(GapKind.ENVIRONMENT, gap) for gap in execution.context.gaps]
+    make = partial(RunResult, execution.spec, kernel_events=cluster.simulation.scheduler.events, end_us=cluster.now_us)
+    with infrequent_gc():
+        run = finish(make, final_header(execution, course, [*course.gaps, *limits, *fault_gaps]), events, watch=watch)
+        data = report(run)
+    own = next(result for result in run.results if result.checker in summary.OWN_CHECKERS)
+    records = {one.message: one.records for one in own.violations}
+    for violation in data["violations"]:
+        violation["keys"] = keys_of(execution, course, records.get(violation["message"], ()))
+        if violation["rule"] == VERIFIED.name and course.verification is not None:
+            violation["output"] = course.verification.output
+    answers = [
+        event
+        for event in events[course.first_event : course.last_event]
+        if event.type != INVOKE
+        and isinstance(event, AppProduce | AppCommit | AppEndTransaction)
+        and event.client_id != OWN_CLIENT_ID
+    ]
+    produces = [event for event in answers if isinstance(event, AppProduce)]
+    ends = [event.commit for event in answers if isinstance(event, AppEndTransaction) and event.type == OK]
+    about = {
+        "pipelines": course.pipelines,
+        "allow": course.allow,
+        "expect": course.expect,
+        "scenarios": [name for name, _ in course.scenarios],
+        "missed_scenarios": missed,
+        "faults": list(run.coverage.faults),
+        "notes": [
+            *execution.gateway.refusals(),
+            *(() if run else execution.gateway.denials.lines),
+            *course.notes,
+            *process_notes(execution, course),
+            *(note for note in own.notes if note not in own.gaps),
+        ],
+        "refusals": execution.gateway.refusals(),
+        "checked": own.covered,
+        "not_checked": own.not_covered,
+        "failures": course.failures,
+        "output": course.output,
+        "restarts": course.restarts,
+        "acknowledged": sum(event.count_ for event in produces if event.type == OK),
+        "fetched": _fetched(events[course.first_event : course.last_event]),
+        "unacknowledged_batches": sum(event.type != OK for event in produces),
+        "commits": sum(isinstance(event, AppCommit) and event.type == OK for event in answers),
+        "transactions_committed": ends.count(True),
+        "transactions_aborted": ends.count(False),
+        "requests": execution.gateway.requests.total(),
+        "requests_used": sorted(course.used_apis),
+        "faults_from_us": course.faults_from_us,
+        "virtual_time": course.is_virtual,
+        "unsupported": course.unsupported,
+        "not_connected": course.not_connected,
+        "max_lag_us": lag.max_us,
+        "stalled_us": lag.skipped_us,
+    }
+    data |= {"application": about, "run_directory": None, "replay": None, "unstored": None}
+    return ApplicationResult(data, run, execution, course, lag)

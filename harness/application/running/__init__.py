@@ -1,0 +1,1 @@
+"""Performs the runs of an application: one, a series of scenarios, or a campaign."""

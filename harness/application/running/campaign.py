@@ -1,0 +1,152 @@
+"""An application as the subject of a campaign: which faults a seed has, and how a worker runs it."""
+
+import hashlib
+import json
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS, Occurrence, Schedule
+from fencepost.harness.application.results.load import was_only_late
+from fencepost.harness.application.results.summary import TOTALS, without_checker
+from fencepost.harness.application.results.verdict import ApplicationResult, without_records
+from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults
+from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.series import Reference, has_only_missed, lack, run_aimed
+from fencepost.harness.runtime.pool import ending_cleanly
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import DID_NOT_APPLY, CampaignConfig
+from fencepost.histories.errors import InputError
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.kinds.protocol import CloseIdle, ExpireLogin, StaleMetadata
+
+GENERATED = "generated"
+#: The first runs start one after another. Processes need the most CPU at their start, and would delay the clusters.
+_START_GAP_S, _ALL_STARTS_S = 2, 15
+#: The kinds of fault that only some applications meet.
+_NEEDS = {
+    ExpireLogin.name: "clients that log in (--user)",
+    StaleMetadata.name: "a client that asks for metadata after a leader has changed",
+    CloseIdle.name: "a connection that is idle for a while",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class ApplicationSubject:
+    """Implements `search.results.Subject`. schedules: the seeds take turns at them; without any, they generate faults.
+
+    reference: what the run without faults has shown.
+    """
+
+    plan: Plan
+    reference: Reference
+    schedules: Sequence[Schedule] = ()
+
+    @property
+    def name(self) -> str:
+        return self.plan.name
+
+    @property
+    def longest_s(self) -> float:
+        """A run has a setup, the application with its recovery, and three checking commands."""
+        return (6 * self.plan.timeout_us + (self.plan.duration_us or 0)) / 1_000_000
+
+    def identity(self) -> str:
+        """Return a hash, because commands may hold passwords."""
+        plan = self.plan
+        rest = {name: value for name, value in vars(plan).items() if name not in ("command", "setup", "perform")}
+        text = json.dumps(
+            [plan.command_lines(), plan.command.restarts, rest, self.schedules], default=str, sort_keys=True
+        )
+        return hashlib.sha256(text.encode()).hexdigest()[:16]
+
+    def untested(self, runs: int) -> str | None:
+        missing = len(self.schedules) - runs
+        return f"{missing} of the {len(self.schedules)} schedules were not run; give more runs" if missing > 0 else None
+
+    def advice(self, kinds: Sequence[str]) -> str:
+        needs = [f"{kind} needs {_NEEDS[kind]}" for kind in kinds if kind in _NEEDS]
+        return "; ".join([*needs, "give more --runs, or fewer kinds in --faults (--verbose lists the skipped faults)"])
+
+    def run_of(self, seed: int) -> Run:
+        """Return the run of a seed."""
+        plan, profile = self.plan, self.reference.profile
+        if self.schedules:
+            turn, place = divmod(seed - 1, len(self.schedules))
+            return self.reference.run_of(plan, self.schedules[place], seed, turn + 1)._replace(is_quiet=True)
+        assert profile is not None
+        # A program that keeps no position begins again after a kill, and nothing says what it may then write.
+        keeps_position = plan.cluster.get("pipelines") or not profile.apis.isdisjoint(COMMITTING.apis)
+        faults = generate_faults(
+            Stream(seed, "application faults"),
+            profile,
+            application_kinds(plan.draw_from, profile.mode),
+            plan.hits_instances and bool(keeps_position),
+            plan.longest_timeout_us,
+        )
+        return self.reference.run(GENERATED, seed, faults)._replace(is_quiet=True)
+
+    def run_seed(self, config: CampaignConfig, seed: int) -> SeedOutcome:
+        if not self.plan.is_exact and (place := seed - config.first) < config.jobs:
+            time.sleep(place * min(_START_GAP_S, _ALL_STARTS_S / config.jobs))
+        began_s, cpu_s = time.monotonic(), time.process_time()
+        with ending_cleanly():
+            run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)
+            # It broke no rule, and one hiccup of the machine should not cost a long campaign its verdict.
+            if was_late := result.verdict == "unknown" and was_only_late(result.run.gaps):
+                run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)
+            outcome = _outcome(run, result)
+            outcome.extra |= {"repeated_for_load": was_late}
+            if not self.plan.cluster.get("records", True):  # the journal is in the store too
+                outcome.violations, outcome.details = list(map(without_records, outcome.violations)), []
+            is_optional = any(one.is_optional and one.name == run.name for one in self.schedules)
+            if is_optional and SCENARIOS[run.name].excuse and has_only_missed(run.name, result):
+                outcome.trouble = DID_NOT_APPLY
+            if config.stores(outcome) and not config.is_remote:
+                self.plan.store(result, run.name)
+        outcome.run_directory, outcome.unstored = result.data["run_directory"], result.data["unstored"]
+        return replace(outcome, wall_seconds=time.monotonic() - began_s, cpu_seconds=time.process_time() - cpu_s)
+
+    def repetition_of(self, outcome: SeedOutcome) -> Run:
+        """Return the run that gave an outcome, also if an earlier command had another reference."""
+        faults = [Occurrence(*one) if isinstance(one, list) else one for one in json.loads(outcome.faults or "[]")]
+        return self.run_of(outcome.seed)._replace(faults=faults)
+
+
+def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) -> tuple[list[Schedule], list[str]]:
+    """Return the schedules that can happen to the application, and a note for each of `all` that cannot.
+
+    Raises InputError if one that the user has named cannot.
+    """
+    profile, kept, notes = reference.profile, [], []
+    assert profile is not None
+    for schedule in schedules:
+        why = lack(schedule.name, plan, profile.apis, profile.has_spare_broker) if schedule.name in SCENARIOS else None
+        if why is None:
+            kept.append(schedule)
+        elif schedule.is_optional:
+            notes.append(f"{schedule.name} is not applicable: {why}")
+        else:
+            raise InputError(f"--schedule {schedule.name}: it cannot happen to this application: {why}")
+    return kept, notes
+
+
+def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
+    data, about = result.data, result.data["application"]
+    reasons = [without_checker(gap) for gap in result.run.evidence.reasons]
+    extra = {name: about[name] for name in ("checked", "not_checked", "faults", "refusals", *TOTALS)}
+    return SeedOutcome(
+        run.seed,
+        result.run.verdict,
+        data["digest"],
+        result.shown_violations(),
+        data["excused"],
+        result.run.coverage,
+        trouble=next(iter(reasons), None) if result.verdict == "unknown" else None,
+        virtual_us=result.run.end_us,
+        faults=json.dumps(run.faults),
+        notes=about["notes"],
+        details=result.details(),
+        extra={"schedule": run.name, **extra, **data.get("extra", {})},
+    )

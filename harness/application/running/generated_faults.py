@@ -1,0 +1,274 @@
+"""The faults of a seed in a campaign against an application.
+
+Each episode begins at a step of the application, such as its 17th commit, which is chosen from all that it took
+without faults. So the faults fall anywhere in its life, however fast the machine is. From there the general steps of
+the nemesis go on. As in other campaigns, a seed uses only some of the episodes and kinds (swarm testing).
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from fencepost.harness.application.results.profile import Profile
+from fencepost.harness.wire.generated_faults import PROTOCOL_KINDS, protocol_faults
+from fencepost.nemesis.core.events import APPLICATION, FAULT_BEGAN, FAULT_ENDED
+from fencepost.nemesis.core.fault_timing import FaultTiming, log_uniform
+from fencepost.nemesis.core.faults import Fault, Trigger
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.generators import groups, steps
+from fencepost.nemesis.generators.generator import Context, Generator, chain, mix, repeat, sometimes
+from fencepost.nemesis.generators.registry import Entry
+from fencepost.nemesis.generators.selection import ALL, GENERAL, selected_kinds
+from fencepost.nemesis.generators.steps import CRASH, DISCONNECT, LAG, REQUEST, SILENCE
+from fencepost.nemesis.generators.swarm import Swarm, by_effect
+from fencepost.nemesis.kinds.protocol import Fail, StaleMetadata
+from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
+from fencepost.nemesis.sequences.beyond import BEYOND
+
+#: The kinds of `--faults all`. None of them lets a cluster with Kafka's guarantees lose data.
+_ALL = (
+    *("kill", "shutdown", "pause", "isolate", "cut-roles", "one-way", "slow", "hold", "reset", "flap", "loss"),
+    *("reassign-partition", "elect-leader", *sorted(PROTOCOL_KINDS)),
+)
+#: The kinds of the protocol that are more frequent than the others. There are many errors for `fail` to choose from.
+_PROTOCOL_WEIGHTS = {Fail.name: 7, StaleMetadata.name: 2}
+#: The kinds that can hit an instance, with their weights.
+_OF_INSTANCES = (("kill", 5), ("shutdown", 2), ("pause", 3), ("isolate", 1))
+#: With one broker down for good, another that leaves the ISR would stop the cluster. These kinds hit only clients.
+_BETWEEN_CLIENTS = ("slow", "hold", "reset")
+#: Each step's weight. The others combine these.
+_STEPS = {
+    "producing": 4,
+    "acknowledged": 4,
+    "fetched": 3,
+    "assigned": 1,
+    "sending-commit": 1,
+    "committing": 2,
+    "committed": 2,
+    "ending-transaction": 2,
+    "ended-transaction": 2,
+}
+#: The cluster's own times, roughly those of `LIVE_PROPERTIES`: a broker's session, and a follower's lag.
+_SESSION_US, _LAG_US = 2_000_000, 4_000_000
+#: Most seeds outlast only the clients' timeouts up to this one, because a longer fault takes the time of several runs.
+_SHORT_TIMEOUT_US, _LONG_ONE_IN = 10_000_000, 8
+_STAYS_DOWN_ONE_IN = 6
+_OUTAGE = "outage"
+_HERE, _PEER = {"role": "here"}, {"role": "peer"}
+
+
+def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
+    """Return the kinds that a value of `--faults` allows. Raises FaultError."""
+    kinds: list[str] = []
+    for name in map(str.strip, selection.split(",")):
+        if name in (BEYOND, "hold-message"):
+            raise FaultError(f"{name} is for simulated clients only")
+        kinds += _ALL if name in (ALL, GENERAL) else [name] if name in PROTOCOL_KINDS else selected_kinds(name, mode)
+    return tuple(dict.fromkeys(kinds))
+
+
+def generate_faults(
+    rng: RandomSource,
+    profile: Profile,
+    kinds: Sequence[str],
+    hits_instances: bool,
+    longest_timeout_us: int,
+) -> list[dict[str, Any]]:
+    """Return a schedule for an application that has reached some point.
+
+    hits_instances: its own processes are targets too. longest_timeout_us: no fault is much longer.
+    """
+    is_long = rng.chance(1, _LONG_ONE_IN)
+    limit_us = longest_timeout_us if is_long else min(longest_timeout_us, _SHORT_TIMEOUT_US)
+    timeouts_us = [one for one in profile.timeouts_us if one <= limit_us]
+    stays_down = rng.chance(1, _STAYS_DOWN_ONE_IN) and profile.has_spare_broker and "kill" in kinds
+    episodes = _Episodes(rng, profile, kinds, timeouts_us, hits_instances, stays_down)
+    faults = [Fault("kill", 0, None, episodes.step(), _HERE, remains=True)] if stays_down else []
+    is_slow = max(timeouts_us, default=0) > _SHORT_TIMEOUT_US
+    if (swarm := episodes.swarm()) is not None:
+        outages = [entry for entry in swarm.entries if entry[0].name == _OUTAGE]
+        faults += replace(swarm, entries=outages).episode(0)[0] if is_slow and outages else []
+        swarm = swarm.narrowed()
+        for number in range(1, 2 if is_slow else 1 + rng.between(2, 7)):
+            faults += swarm.episode(number)[0]  # the time only makes the names of its faults unique
+    return [replace(fault, draws=place).to_data() for place, fault in enumerate(faults)]
+
+
+class _Episodes:
+    """The episodes for one application and seed. timeouts_us: those of its clients that faults are to outlast."""
+
+    def __init__(
+        self,
+        rng: RandomSource,
+        profile: Profile,
+        kinds: Sequence[str],
+        timeouts_us: Sequence[int],
+        hits_instances: bool,
+        stays_down: bool,
+    ) -> None:
+        self._rng, self._profile, self._stays_down = rng, profile, stays_down
+        self._of_instances = [one for one in _OF_INSTANCES if hits_instances and one[0] in kinds]
+        self._kinds = [
+            one for one in kinds if one not in PROTOCOL_KINDS and (one in _BETWEEN_CLIENTS or not stays_down)
+        ]
+        # Stale metadata comes with the shutdown of a leader.
+        of_protocol = [one for one in kinds if one in PROTOCOL_KINDS and not (stays_down and one == StaleMetadata.name)]
+        self._of_protocol = [(kind, _PROTOCOL_WEIGHTS.get(kind, 1)) for kind in of_protocol]
+        self._allowed = {*self._kinds, *of_protocol, *(kind for kind, _ in self._of_instances)}
+        self._allowed |= {"shutdown"} if StaleMetadata.name in of_protocol else set()
+        self._timeouts_us = (_SESSION_US, _LAG_US, *timeouts_us)
+        self._longest_us = max(self._timeouts_us) * 5 // 4 + _SESSION_US
+        self._steps = [(name, weight) for name, weight in _STEPS.items() if APPLICATION + name in profile.points]
+
+    def swarm(self) -> Swarm | None:
+        """Return all episodes and kinds, or None if no kind is left."""
+        partitions = self._profile.partitions or ("orders-0",)
+        timing = FaultTiming(0, self._longest_us, _SESSION_US // 2, _SESSION_US, _LAG_US, _LAG_US, partitions)
+        timing = replace(timing, quorum="zookeepers" if self._profile.mode == "zk" else "controllers")
+        entries = [(Entry(name, weight, self._anchored(one)), weight) for name, weight, one in self._table()]
+        if not entries:
+            return None
+        swarm = Swarm(self._rng, timing, entries, [(self._group, 1)], by_effect(self._kinds), partitions[0])
+        return replace(swarm, partition=self._rng.choice(partitions))
+
+    def _table(self) -> list[tuple[str, int, Generator]]:
+        """Return the name, the weight and the generator of each episode that the kinds allow."""
+        hit, effects = self._at_step, by_effect(self._kinds)
+        loses_broker = hit(CRASH, SILENCE)
+        follows = repeat(mix((steps.react, 2), (steps.follow_up, 1)), 0, 2)
+        rows = [
+            ("broken-connections", 6, (DISCONNECT,), chain(hit(DISCONNECT), repeat(self._again, 0, 4))),
+            ("late-messages", 4, (LAG,), chain(hit(LAG), sometimes(self._again, 1, 3), follows)),
+            ("lost-broker", 7, (CRASH, SILENCE), chain(loses_broker, follows)),
+            ("repeated-failure", 2, (CRASH, SILENCE), chain(loses_broker, repeat(steps.hit_again, 1, 2))),
+            ("successive-leaders", 2, (CRASH, SILENCE), chain(loses_broker, repeat(steps.depose, 1, 2))),
+            (_OUTAGE, 3, (CRASH, SILENCE), self._outage),
+            ("offline-partitions", 4, (CRASH, SILENCE), self._offline),
+            ("moving-leaders", 3, (REQUEST,), chain(sometimes(hit(LAG), 1, 2), repeat(steps.hand_over, 1, 3))),
+            ("any-faults", 3, tuple(effects), chain(hit(*effects), repeat(steps.follow_up, 0, 2))),
+        ]
+        if self._stays_down:
+            rows = [(one, 4, (one,), chain(hit(one), repeat(self._again, 0, 2))) for one in (DISCONNECT, LAG)]
+        table = [(name, weight, one) for name, weight, needs, one in rows if effects.keys() & set(needs)]
+        if self._of_instances:
+            table.append(("lost-instance", 7, chain(self._hit_instance, sometimes(self._again, 1, 4))))
+        if self._of_protocol:
+            table.append(("wrong-answers", 10, repeat(self._answer, 1, 3)))
+        if self._of_protocol and (troubles := [one for one in (DISCONNECT, LAG, CRASH) if one in effects]):
+            table.append(("answers-to-retries", 5, chain(hit(*troubles), repeat(self._answer, 1, 2))))
+        return table
+
+    def _group(self, timing: FaultTiming, partition: str) -> groups.Group:
+        """The replicas of a partition or of a coordinator, as their clients see them."""
+        points = tuple(APPLICATION + name for name, _ in self._steps)
+        group = replace(groups.replicas(timing, partition), requests=("elect-leader", "reassign-partition"))
+        return replace(group, peers="clients", timeouts_us=self._timeouts_us, steps=points)
+
+    def step(self) -> Trigger:
+        """Return the trigger for any occurrence of any step. Half of them name a topic, so that rare ones are hit."""
+        rng, points = self._rng, self._profile.points
+        point = APPLICATION + rng.weighted(self._steps)
+        of_topics = [one for one in points if one.startswith(f"{point}:")]
+        point = rng.choice(of_topics) if of_topics and rng.chance(1, 2) else point
+        # The shares have a fixed range, so that a seed means much the same if the counts differ a little.
+        count = 1 + points[point] * rng.below(900) // 1000
+        return Trigger(point, count, delay_us=log_uniform(rng, 100, 300_000) if rng.chance(1, 4) else 0)
+
+    # --- steps --------------------------------------------------------------------------------------------------------
+
+    def _at_step(self, *effects: str) -> Generator:
+        """Return the step that hits the broker which serves the application, with one of these effects."""
+
+        def generate(context: Context) -> list[Fault]:
+            kinds = {effect: context.kinds[effect] for effect in effects if effect in context.kinds}
+            if not kinds:
+                return []
+            [fault] = steps.timed_fault(replace(context, kinds=kinds, earlier=()))
+            is_of_clients = fault.others is not None and (fault.kind in _BETWEEN_CLIENTS or self._rng.chance(1, 3))
+            fault = replace(fault, name=context.next_name, others="clients" if is_of_clients else fault.others)
+            target = _HERE if fault.target.get("role") in ("leader", "follower") else fault.target
+            return [replace(fault, at_us=None, at_point=self.step(), target=target)]
+
+        return generate
+
+    def _again(self, context: Context) -> list[Fault]:
+        """Repeat the last fault at one of the next steps, which is often the retry."""
+        last = context.earlier[-1]
+        assert last.at_point is not None
+        point = last.at_point.point if self._rng.chance(2, 3) else self.step().point
+        trigger = Trigger(point, log_uniform(self._rng, 1, 6), after=last.name)
+        return [replace(last, name=context.next_name, at_point=trigger)]
+
+    def _outage(self, context: Context) -> list[Fault]:
+        """Take all brokers out, or all but one, for longer than a timeout. They return one by one."""
+        rng, [first] = self._rng, self._at_step(CRASH, SILENCE)(context)
+        brokers = rng.shuffled(self._profile.brokers)[rng.chance(1, 3) :] or self._profile.brokers
+        length_us, faults = rng.choice([max(self._timeouts_us)] * 4 + list(self._timeouts_us)), list[Fault]()
+        for broker in brokers:
+            fault = replace(first, target={"role": "node", "id": broker}, name=context.after(*faults).next_name)
+            faults.append(replace(fault, duration_us=length_us + rng.below(_SESSION_US)))
+        return faults
+
+    def _offline(self, context: Context) -> list[Fault]:
+        """The broker that went down first returns first. It serves metadata, but is in no ISR, so it cannot lead."""
+        rng, [first] = self._rng, self._at_step(CRASH, SILENCE)(context)
+        early, *others = rng.shuffled(self._profile.brokers)
+        faults = [replace(first, target={"role": "node", "id": early}, duration_us=_SESSION_US * 5 // 4)]
+        soon = Trigger(FAULT_BEGAN, delay_us=_SESSION_US // 2, after=first.name)
+        length_us = rng.choice(self._timeouts_us) + _SESSION_US + rng.below(_SESSION_US)
+        for broker in others:
+            fault = replace(first, target={"role": "node", "id": broker}, name=context.after(*faults).next_name)
+            faults.append(replace(fault, at_point=soon, duration_us=length_us))
+        return faults
+
+    def _answer(self, context: Context) -> list[Fault]:
+        """Change what the brokers answer: from a step on, or from the start or the end of the last fault."""
+        rng, trigger = self._rng, self.step()
+        if context.earlier and rng.chance(2, 3):
+            trigger = Trigger(rng.choice((FAULT_BEGAN, FAULT_ENDED)), after=context.earlier[-1].name)
+        duration_us = log_uniform(rng, _SESSION_US // 8, rng.choice(self._timeouts_us) * 3 // 2)
+        kind, when, faults = rng.weighted(self._of_protocol), {"at_point": trigger.to_data()}, list[Fault]()
+        apis, partitions = self._profile.apis, self._profile.partitions
+        for data in protocol_faults(rng, kind, apis, partitions, when, duration_us, trigger.after is not None):
+            faults.append(replace(fault_from_data(data, "generated"), name=context.after(*faults).next_name))
+        return faults
+
+    def _hit_instance(self, context: Context) -> list[Fault]:
+        """Kill or stop the instance that takes a step, or hold it for about one of its timeouts."""
+        rng, kind = self._rng, self._rng.weighted(self._of_instances)
+        is_brief = kind == "kill" and rng.chance(3, 4)
+        duration_us = 200_000 if is_brief else rng.choice(self._timeouts_us) * rng.between(80, 150) // 100
+        return [Fault(kind, duration_us, None, self.step(), _PEER, name=context.next_name)]
+
+    def _anchored(self, episode: Generator) -> Callable[[Context], list[Fault]]:
+        """Return the episode with the allowed kinds and durations, and with a step in place of each fixed time."""
+
+        def generate(context: Context) -> list[Fault]:
+            faults = without_dangling(fault for fault in episode(context) if fault.kind in self._allowed)
+            anchor, anchored = self.step(), list[Fault]()
+            for fault in faults:
+                trigger = fault.at_point
+                if trigger is None or not (trigger.after or trigger.point.startswith(APPLICATION)):
+                    trigger = replace(anchor, delay_us=max(0, fault.begin_us - context.at_us))
+                elif not anchored:
+                    anchor = trigger
+                fault = replace(fault, at_us=None, at_point=replace(trigger, from_us=0))
+                fault = replace(fault, election=fault.election and "preferred")
+                anchored.append(replace(fault, duration_us=min(fault.duration_us, self._longest_us)))
+            return anchored
+
+        return generate
+
+
+def without(faults: Sequence[Fault], kept: Sequence[int]) -> list[Fault]:
+    """Return the faults with these indexes. One that followed a removed fault takes over that fault's trigger."""
+    removed = {fault.name: fault for place, fault in enumerate(faults) if fault.name and place not in kept}
+    rest = []
+    for fault in (faults[place] for place in kept):
+        trigger = fault.at_point
+        while trigger and trigger.point in (FAULT_BEGAN, FAULT_ENDED) and (gone := removed.get(trigger.after or "")):
+            delay_us = trigger.delay_us + gone.duration_us * (trigger.point == FAULT_ENDED)
+            trigger = gone.at_point and replace(gone.at_point, delay_us=gone.at_point.delay_us + delay_us)
+        rest.append(replace(fault, at_point=trigger or fault.at_point))
+    return without_dangling(rest)

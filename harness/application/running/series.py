@@ -1,0 +1,209 @@
+"""The runs of `fencepost exec` without `--runs`: perhaps some without faults, then one for each schedule."""
+
+import time
+from collections.abc import Callable, Iterator, Sequence, Set
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.deployment.course import Outputs
+from fencepost.harness.application.deployment.scenarios import (
+    GROUPS,
+    SCENARIOS,
+    TRANSACTIONS,
+    Layout,
+    Occurrence,
+    Schedule,
+)
+from fencepost.harness.application.results.profile import Profile, profile_of
+from fencepost.harness.application.results.reduced import Reduced
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.terminal.progress import Progress
+from fencepost.harness.text.plain import say
+from fencepost.histories.errors import InputError
+
+NOT_APPLICABLE = "not-applicable"
+NO_FAULTS, BASELINE = "no-faults", "baseline"
+#: Consecutive seeds step through the occurrences by the golden ratio, so that any few of them are spread evenly.
+_STRIDE = 0.6180339887
+#: The last occurrences are left out, because their number varies from run to run.
+_AIMED_SHARE = 0.95
+_ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api in scenario.requires.apis}
+
+
+@dataclass(slots=True)
+class Outcome:
+    """What became of a schedule. result: None if it was not run. not_applicable: why it cannot apply, if so.
+
+    is_reference: it is a run without faults that was to come before the others.
+    run: what was run. reduced: what has come of repeating and shrinking it.
+    """
+
+    name: str
+    result: ApplicationResult | None
+    seconds: float = 0.0
+    not_applicable: str | None = None
+    is_reference: bool = False
+    run: Run | None = None
+    reduced: Reduced | None = None
+
+    @property
+    def verdict(self) -> str:
+        """`valid`, `invalid`, `unknown` or `not-applicable`."""
+        return NOT_APPLICABLE if self.not_applicable or self.result is None else self.result.run.verdict
+
+
+@dataclass(slots=True)
+class Reference:
+    """What the runs without faults have shown. profile: None if there was none. baseline: for `--expect`."""
+
+    profile: Profile | None = None
+    baseline: Outputs | None = None
+
+    def run_of(self, plan: Plan, schedule: Schedule, seed: int, turn: int) -> Run:
+        """Return the run of a schedule. turn: chooses the occurrence that a scenario hits; 1 is the first."""
+        faults = schedule.faults
+        if schedule.name in SCENARIOS and self.profile is not None:
+            pipelines = plan.cluster.get("pipelines", ())
+            output = pipelines[0].partition(":")[2].strip() if pipelines else None
+            total = self.profile.points.get(SCENARIOS[schedule.name].point(Layout([1], [0], output, "")), 0)
+            number = 1 + int((turn - 1) * _STRIDE % 1 * _AIMED_SHARE * total)
+            faults = [Occurrence(schedule.name, number, max(self.profile.timeouts_us, default=None))]
+        return self.run(schedule.name, seed, faults)._replace(instances=schedule.instances)
+
+    def run(self, name: str, seed: int, faults: Sequence[Any]) -> Run:
+        """Return a run with these faults."""
+        committing = () if self.profile is None else self.profile.committing
+        return Run(name, seed, faults, baseline=self.baseline, committing=committing)
+
+
+def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, ApplicationResult]:
+    """Perform a run. If its scenario came too late to happen, aim at a much earlier occurrence, and then the first."""
+    result = plan.run(run, watch)
+    for aim in [one for one in run.faults if isinstance(one, Occurrence)]:
+        for number in sorted({1 + (aim.number - 1) // 3, 1} - {aim.number}, reverse=True):
+            if has_only_missed(aim.name, result):
+                run = run._replace(faults=[aim._replace(number=number)])
+                result = plan.run(run, watch)
+    return run, result
+
+
+def lack(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = True) -> str | None:
+    """Return why a scenario cannot apply to an application that sends these requests, or None."""
+    scenario = SCENARIOS[name]
+    if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
+        return scenario.requires.lack
+    if scenario.deletes_input and (plan.needs_baseline or plan.cluster.get("verify")):
+        return "--expect and --verify cannot allow for deleted input"
+    return "the cluster cannot spare a broker" if scenario.needs_spare_broker and not has_spare_broker else None
+
+
+@dataclass(slots=True)
+class Series:
+    """Performs and stores runs one after another. on_accepted: is called when a run has accepted its arguments.
+
+    is_quiet: the application's output is not passed on, and the runs are named only in the progress line.
+    """
+
+    plan: Plan
+    seed: int
+    on_accepted: Callable[[], None]
+    reference: Reference = field(default_factory=Reference)
+    is_quiet: bool = False
+    _used_apis: set[str] = field(default_factory=set)
+    _has_spare_broker: bool = True
+    #: The schedules under which the application ended by itself.
+    _finished: set[str] = field(default_factory=set)
+
+    def run_without_faults(self) -> Outcome:
+        """Run once, or twice for a baseline, and fill `reference`. Return the last run, which is stored if it fails."""
+        twin, names = None, [BASELINE] * 2 if self.plan.needs_baseline else [NO_FAULTS]
+        for number, name in enumerate(names, 1):
+            title = f"run {number} of 2 without faults" if self.plan.needs_baseline else "a first run without faults"
+            with self._timed(name, title) as (outcome, watch):
+                outcome.run = Run(name, self.seed, is_quiet=self.is_quiet)
+                result = outcome.result = self.plan.run(outcome.run, watch)
+                if twin is not None and result.verdict == "valid" and (why := result.disagreement(twin)):
+                    result = outcome.result = result.with_gap(Gap(GapKind.NOT_CHECKED, why))
+                if result.verdict != "valid" or name == BASELINE:
+                    self.plan.store(result, name)
+            twin = result.outputs() if self.plan.needs_baseline else None
+            if result.verdict != "valid":
+                break
+        self.reference = Reference(profile_of(result), twin)
+        outcome.is_reference = True
+        return outcome
+
+    def run_all(self, schedules: Sequence[Schedule]) -> list[Outcome]:
+        """Run all, up to a KeyboardInterrupt. A failure without faults is the only outcome. Raises InputError."""
+        scenarios = [SCENARIOS[one.name] for one in schedules if one.name in SCENARIOS]
+        for name in [one.name for one in schedules if one.name in SCENARIOS and not one.is_optional]:
+            if (why := lack(name, self.plan, _ALL_APIS)) is not None:
+                raise InputError(f"--schedule {name}: {why}; leave one of them out")
+        if self.plan.needs_baseline or any(self.seed != 1 or one.outlasts_timeouts for one in scenarios):
+            first = self.run_without_faults()
+            assert first.result is not None
+            is_useless = self.plan.needs_baseline or first.result.is_interrupted
+            if first.verdict == "invalid" or (first.verdict == "unknown" and is_useless):
+                return [first]
+        outcomes: list[Outcome] = []
+        for number, schedule in enumerate(schedules, 1):
+            title = f"scenario {number} of {len(schedules)}: {schedule.name}"
+            if (why := self._certain_lack(schedule, outcomes)) is not None:
+                outcomes.append(Outcome(schedule.name, None, not_applicable=why))
+                continue
+            with self._timed(schedule.name, title if schedules[1:] or self.reference.profile else None) as (one, watch):
+                run = self.reference.run_of(self.plan, schedule, self.seed, turn=self.seed)
+                one.run, one.result = run_aimed(self.plan, run._replace(is_quiet=self.is_quiet), watch)
+                watch.begin("storing the run")
+                self.plan.store(one.result, schedule.name)
+            outcomes.append(one)
+            if one.result.is_interrupted:
+                break
+        for schedule, outcome in zip(schedules, outcomes, strict=False):
+            if schedule.is_optional and has_only_missed(outcome.name, outcome.result):
+                outcome.not_applicable = self._lack(schedule.name)
+        return outcomes
+
+    def _certain_lack(self, schedule: Schedule, earlier: Sequence[Outcome]) -> str | None:
+        """Return why one of `all` is not even tried: it would take long or mislead, and cannot happen all the same."""
+        if not schedule.is_optional:
+            return None
+        scenario, knows_habits = SCENARIOS[schedule.name], any(one.verdict == "valid" for one in earlier)
+        is_costly = scenario.requires in (GROUPS, TRANSACTIONS) or scenario.deletes_input
+        apis = self._used_apis if is_costly and knows_habits else _ALL_APIS
+        return lack(schedule.name, self.plan, apis, self._has_spare_broker)
+
+    def _lack(self, name: str) -> str | None:
+        scenario = SCENARIOS[name]
+        is_excused = scenario.deletes_input or name in self._finished
+        return lack(name, self.plan, self._used_apis) or (scenario.excuse if is_excused else None)
+
+    @contextmanager
+    def _timed(self, name: str, title: str | None) -> Iterator[tuple[Outcome, Progress]]:
+        """Show the progress of a run. The block gives the outcome its result."""
+
+        def announce() -> None:
+            self.on_accepted()
+            if title is not None and not self.is_quiet:
+                say(f"fencepost: {title}", err=True)
+
+        outcome, began = Outcome(name, None), time.monotonic()
+        with Progress(on_start=announce, title=title if self.is_quiet else None) as watch:
+            yield outcome, watch
+        assert outcome.result is not None
+        outcome.seconds, profile = time.monotonic() - began, profile_of(outcome.result)
+        self._used_apis |= profile.apis
+        self._has_spare_broker &= profile.has_spare_broker
+        if not outcome.result.run.header["application"]["was_stopped"]:
+            self._finished.add(name)
+
+
+def has_only_missed(name: str, result: ApplicationResult | None) -> bool:
+    """Return whether a run is UNKNOWN only because this scenario did not happen."""
+    if result is None or result.verdict != "unknown" or name not in result.data["application"]["missed_scenarios"]:
+        return False
+    return all(gap["kind"] == GapKind.FAULT_MISSED for gap in result.data["gaps"])

@@ -1,0 +1,1 @@
+"""Repeats a failure of an application, and makes it smaller."""

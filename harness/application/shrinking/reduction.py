@@ -1,0 +1,275 @@
+"""Repeats a failure of an application to see how often it returns, and removes the faults that it does not need.
+
+A run in real time is not repeatable, so one that passes proves little. Each smaller schedule is therefore tried
+often enough that a failure which returns at the measured rate would probably show.
+"""
+
+import math
+import shutil
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
+
+from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.harness.application.results.reduced import Reduced
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.campaign import ApplicationSubject
+from fencepost.harness.application.running.generated_faults import without
+from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.shrinking.exact_shrinking import (
+    Faults,
+    as_errors,
+    moved_to_front,
+    near_violation,
+    with_fewer_instances,
+)
+from fencepost.harness.report.writing import SHRUNK
+from fencepost.harness.runtime.pool import ending_cleanly
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.search.results import Campaign
+from fencepost.harness.search.shrinking.minimise import minimise
+from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.plurals import count
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.reading import fault_from_data
+
+REPEATS = 3
+#: The accepted chance of taking a fault for needed although it is not, and the most tries of one schedule.
+_RISK, _MOST_TRIES = 0.25, 4
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """A run in search of a violation of `rule`. If it has one, it is stored under `name`, unless that is None.
+
+    repeats: the directory of the run that it repeats, if it does. symptom: what the violation must have, if anything.
+    """
+
+    plan: Plan
+    run: Run
+    rule: str
+    name: str | None = None
+    repeats: str | None = None
+    symptom: str | None = None
+
+
+class Smaller(NamedTuple):
+    """A smaller run. only: as in `Run`. part: the name of those instances, if they are fewer than before."""
+
+    faults: Faults
+    only: Sequence[int]
+    part: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Tried:
+    """violation: of the rule, or None. injected: the indexes of the faults that happened.
+
+    difference: where an exact run first differs from the one that it repeats, or None.
+    guesses: the smaller runs to try first, if it is exact. errors: as `Plan.errors_in` returns them.
+    """
+
+    violation: dict[str, Any] | None
+    injected: list[int]
+    digest: str
+    run_directory: str | None
+    difference: str | None = None
+    guesses: Sequence[Smaller] = ()
+    errors: Sequence[dict[str, Any]] = ()
+
+
+def attempt(one: Attempt) -> Tried | None:
+    """Perform the run. Return None if its faults are not a valid schedule."""
+    with ending_cleanly():
+        try:
+            result, difference = one.plan.time.repeat(one.plan, one.run, one.repeats)
+        except InputError:
+            return None
+        of_rule = (each for each in result.shown_violations() if each["rule"] == one.rule)
+        violation = next((each for each in of_rule if one.symptom in (None, one.plan.symptom(each))), None)
+        if violation is not None and one.name is not None:
+            one.plan.store(result, one.name)
+    injected = sorted(injected_faults(result.events))
+    tried = Tried(violation, injected, result.data["digest"], result.data["run_directory"], difference)
+    if violation is None or not (one.plan.is_exact and _is_schedule(one.run.faults)):
+        return tried
+    guesses = list(_guesses(one, result, violation)) if one.symptom is None else []
+    return replace(tried, guesses=guesses, errors=one.plan.errors_in(result))
+
+
+def _guesses(one: Attempt, result: ApplicationResult, violation: dict[str, Any]) -> Iterator[Smaller]:
+    """A run with only the instances and the faults that the violation is about is much cheaper."""
+    near = near_violation(violation, result.events)
+    for name, instances in one.plan.parts(one.run, one.rule).items():
+        fixed = with_fewer_instances(one.run.faults, result, instances)
+        for kept in (near, fixed):
+            places = [place for place, index in enumerate(fixed) if index in kept]
+            yield Smaller(_written(without(_read(fixed.values()), places)), instances, name)
+    if len(near) < len(injected_faults(result.events)):
+        own = [index for index in near if index < len(one.run.faults)]
+        yield Smaller(_written(without(_read(one.run.faults), own)), one.run.only)
+
+
+def _is_schedule(faults: Sequence[Any]) -> bool:
+    """A scenario is not: it has only the faults that it needs."""
+    return bool(faults) and all(isinstance(one, dict) for one in faults)
+
+
+def reduce_failures(campaign: Campaign, budget_s: float, shrinks: bool, watch: ProgressListener) -> dict[str, Reduced]:
+    """Repeat the first failure of each rule, and shrink it. No run starts later than `budget_s` after the first.
+
+    Ctrl-C ends all of it, with the results so far.
+    """
+    subject, reduced = campaign.config.subject, dict[str, Reduced]()
+    assert isinstance(subject, ApplicationSubject)
+    for rule, (first, *_) in list(campaign.failures_by_rule().items())[: subject.plan.reduced_rules]:
+        failure = Attempt(subject.plan, subject.repetition_of(first), rule, repeats=first.run_directory)
+        try:
+            reduced[rule] = reduce_failure(failure, budget_s, shrinks, watch, campaign.config.jobs)
+        except FencepostError as error:
+            campaign.unwritten.append(f"{rule} at seed {first.seed} was not shrunk: {error}")
+        if rule in reduced and reduced[rule].interrupted:
+            break
+    return reduced
+
+
+def reduce_failure(failure: Attempt, budget_s: float, shrinks: bool, watch: ProgressListener, jobs: int = 1) -> Reduced:
+    """Repeat one failure, and shrink it. Ctrl-C ends it, with the result so far. Raises FencepostError."""
+    watch.begin(f"repeating {failure.rule}", "runs", limit_s=budget_s)
+    with Workers(attempt, jobs) as workers:
+        search = _Search(failure, workers, budget_s, watch)
+        try:
+            search.run(shrinks)
+        except KeyboardInterrupt:
+            search.result.interrupted = True
+    return search.result
+
+
+class _Search:
+    def __init__(
+        self,
+        failure: Attempt,
+        workers: Workers[Attempt, Tried | None],
+        budget_s: float,
+        watch: ProgressListener,
+    ) -> None:
+        self._plan, self._run, self._workers, self._watch = failure.plan, failure.run, workers, watch
+        self._failure = failure
+        self._began_s, self._budget_s = time.monotonic(), budget_s
+        self._is_cut_short = False
+        self._best = Tried(None, [], "", None)
+        self._symptom: str | None = None
+        self._original = failure.repeats
+        self._failed_to_fail: list[Smaller] = []
+        faults = list(self._run.faults)
+        self.result = Reduced(failure.rule, self._run.seed, len(faults), faults, failure.repeats)
+        self.result.is_exact = self._plan.is_exact
+
+    def run(self, shrinks: bool) -> None:
+        result, injected, found = self.result, set[int](), None
+        repetitions = [self._failure] * (1 if self._plan.is_exact else REPEATS)
+        for tried in self._tried(repetitions):
+            result.repeats += 1
+            result.difference = None if tried is None else tried.difference
+            result.digests += [tried.digest] if tried is not None else []
+            if tried is not None and tried.violation is not None:
+                result.returned, found = result.returned + 1, tried
+                injected.update(tried.injected)
+        if shrinks and found is not None and _is_schedule(result.faults):
+            self._watch.begin(f"shrinking {result.rule}", "runs", limit_s=self._budget_s - result.elapsed_s)
+            # A run of a driver adds a fault of its own to the schedule.
+            self._shrink(found, sorted(injected.intersection(range(len(result.faults)))))
+            result.finished = not self._is_cut_short
+
+    @property
+    def _tries(self) -> int:
+        """The original failure counts for the rate, but not a rate of 1: three repeats cannot show that."""
+        if self._plan.is_exact:
+            return 1
+        rate = (self.result.returned + 1) / (self.result.repeats + 2)
+        return min(_MOST_TRIES, math.ceil(math.log(_RISK) / math.log(1 - rate)))
+
+    def _shrink(self, found: Tried, injected: list[int]) -> None:
+        """found: a repetition that has failed."""
+        self._best, self.result.faults = found, _written(without(_read(self._run.faults), injected))
+        if self._plan.is_exact and found.violation is not None:
+            self._symptom = self._plan.symptom(found.violation)
+            if (place := self._first_failing(found.guesses)) is not None:
+                self.result.part = found.guesses[place].part
+        self._remove_faults(self.result.faults)
+        if self.result.part is not None:
+            self._replace_by_errors()
+            self._first_failing([Smaller(moved_to_front(self.result.faults), self._run.only)])
+
+    def _remove_faults(self, schedule: Faults, most: float = math.inf) -> None:
+        faults, only = _read(schedule), self._run.only
+
+        def first_failing(lists: Iterable[list[int]]) -> int | None:
+            return self._first_failing((Smaller(_written(without(faults, kept)), only) for kept in lists), most)
+
+        minimise(range(len(faults)), first_failing)
+
+    def _replace_by_errors(self) -> None:
+        """It may take several faults to make the brokers send an error. A fault `fail` does it alone."""
+        faults, errors = _read(self.result.faults), as_errors(self.result.faults, self._best.errors)
+        fewer = len(faults) - 1
+        beside = [[], *(_written(without(faults, [place])) for place in range(len(faults)) if fewer > 1)]
+        candidates = [Smaller([*one, *errors], self._run.only) for one in beside if fewer and errors]
+        if (place := self._first_failing(candidates, fewer)) is not None:
+            self._remove_faults(candidates[place].faults, fewer)
+
+    def _first_failing(self, candidates: Iterable[Smaller], most: float = math.inf) -> int | None:
+        """Return the position of the first with the same failure. With up to `most` faults, it becomes the result."""
+        begun: list[tuple[int, Smaller]] = []
+        found: int | None = None
+
+        def attempts() -> Iterator[Attempt]:
+            for position, one in enumerate(candidates):
+                # The run without faults has passed, and another has not become more likely to fail.
+                if one.faults and one not in self._failed_to_fail:
+                    run = self._run._replace(faults=one.faults, only=one.only)
+                    name = run.name.removesuffix(SHRUNK) + SHRUNK if len(one.faults) <= most else None
+                    for _ in range(self._tries):
+                        if found is not None:
+                            return
+                        begun.append((position, one))
+                        yield Attempt(self._plan, run, self.result.rule, name, symptom=self._symptom)
+
+        # The runs that have begun are completed, so that only the smallest failure stays in the store.
+        for number, tried in enumerate(self._tried(attempts())):
+            position, one = begun[number]
+            if tried is not None and tried.violation is not None:
+                surplus = tried.run_directory
+                if found is None and len(one.faults) <= most:
+                    self._best, self._run, self.result.faults = tried, self._run._replace(only=one.only), one.faults
+                    surplus, self.result.run_directory = self.result.run_directory, tried.run_directory
+                found = position if found is None else found
+                if surplus is not None and surplus not in (self._original, self.result.run_directory):
+                    shutil.rmtree(surplus, ignore_errors=True)
+            elif found is None and (number + 1) % self._tries == 0:
+                self._failed_to_fail.append(one)
+        return found
+
+    def _tried(self, attempts: Iterable[Attempt]) -> Iterator[Tried | None]:
+        for tried in self._workers.run(self._in_time(attempts)):
+            self.result.runs += 1
+            self.result.elapsed_s = time.monotonic() - self._began_s
+            self._watch.at(self.result.runs, f"{count(len(self.result.faults), 'fault')} left")
+            yield tried
+
+    def _in_time(self, attempts: Iterable[Attempt]) -> Iterator[Attempt]:
+        for one in attempts:
+            if time.monotonic() - self._began_s >= self._budget_s:
+                self._is_cut_short = True
+                return
+            yield one
+
+
+def _read(schedule: Iterable[Any]) -> list[Fault]:
+    return [fault_from_data(fault, "shrinking") for fault in schedule]
+
+
+def _written(faults: Iterable[Fault]) -> Faults:
+    return [fault.to_data() for fault in faults]
