@@ -31,6 +31,7 @@ class FailureOutcome:
     copies: the fewest brokers that held a record when it was acknowledged. example: one loss, in words.
     spec: repeats the run, if it lost data. rule: the rule that the loss broke, if checkers read the run.
     other_rules: rules that a run without a loss broke. faults: the kinds of random faults before a loss.
+    is_set_aside: none of its random faults was injected.
     """
 
     evidence: Evidence
@@ -47,6 +48,7 @@ class FailureOutcome:
     other_rules: tuple[str, ...] = ()
     faults: tuple[str, ...] = ()
     away: OutageStats = field(default_factory=OutageStats)
+    is_set_aside: bool = False
 
     @property
     def loss(self) -> DataLoss:

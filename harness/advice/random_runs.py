@@ -4,8 +4,10 @@ from dataclasses import replace
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Violation
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.record_rules import ACKED
 from fencepost.checkers.kafka.replication.committed_records import COMPLETENESS, NOWHERE
+from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.advice.layout import layout_of
 from fencepost.harness.advice.outcome import DataLoss, FailureOutcome
 from fencepost.harness.advice.scenario_run import reduced
@@ -36,24 +38,30 @@ def random_spec(subject: Subject, seed: int) -> RunSpec:
 
 
 def check_run(spec: RunSpec) -> FailureOutcome:
-    """Run a spec. A run that proves nothing, such as one without a fault, has checked nothing."""
+    """Run a spec. A run without a fault is set aside. Every other gap, such as a crashed checker, stays one."""
     result = run(spec)
     violations = [
         violation
         for one in result.results
+        if not one.crashed
         for violation in one.violations
         if violation.rule != _DUPLICATE or config_of(spec).producer.enable_idempotence
     ]
     messages = {violation.rule: violation.message for violation in reversed(violations)}
     rule = next((rule for rule in _LOSS_RULES if rule in messages), None)
-    evidence = Evidence(gaps=[] if result.crash is None else [result.crash.words()])
-    if violations or not result.evidence.reasons:
-        evidence.check("runs with random faults")
-    else:
+    gaps = [gap.message for gap in result.gaps if gap.kind is not GapKind.FAULT_MISSED]
+    is_set_aside = not violations and not gaps and not injected_faults(result.events)
+    evidence = Evidence(gaps=[f"in a run with random faults, {gap}" for gap in gaps])
+    if is_set_aside:
         evidence.leave_out("runs with random faults that prove nothing")
+    else:
+        evidence.check("runs with random faults")
     has_commits = any(event.f == "commit-offsets" and event.type == OK for event in result.events)
     outcome = FailureOutcome(
-        evidence, offsets=DataLoss.KEPT if has_commits else None, duplicates=_has_duplicates(result)
+        evidence,
+        offsets=DataLoss.KEPT if has_commits else None,
+        duplicates=_has_duplicates(result),
+        is_set_aside=is_set_aside,
     )
     if rule is None:
         evidence.gap(*(f"a run with random faults broke the rule {name}" for name in sorted(messages)))

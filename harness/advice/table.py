@@ -37,8 +37,12 @@ class RowResult:
 
     @property
     def evidence(self) -> Evidence:
-        """What the runs checked, with every gap."""
-        return Evidence.combined(outcome.evidence for outcome in self.outcomes)
+        """What the runs checked, with every gap. At most half of them may be set aside."""
+        evidence = Evidence.combined(outcome.evidence for outcome in self.outcomes)
+        set_aside = [outcome for outcome in self.outcomes if outcome.is_set_aside]
+        if 2 * len(set_aside) > len(self.outcomes):
+            evidence.gap("most runs of the row random had no fault; raise --duration")
+        return evidence
 
     @property
     def runs(self) -> int:

@@ -18,6 +18,7 @@ from power_loss import POWER_LOSS
 from steady_workload import with_steady_workload
 
 from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
 from fencepost.harness.advice import assessment, scenario_run, simulator
 from fencepost.harness.advice.changes import changed, needed, possible_changes
 from fencepost.harness.advice.flaws import exposures
@@ -28,6 +29,7 @@ from fencepost.harness.advice.releases import release_of, with_release_defaults
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.scenarios import DISK, KINDS, LEADER, POWER, STOP, Hit, Scenario, scenarios
 from fencepost.harness.advice.subjects import Subject, subjects
+from fencepost.harness.advice.table import RowResult
 from fencepost.harness.cluster_files.helm import read_helm
 from fencepost.harness.cluster_files.placement import weak_partitions
 from fencepost.harness.cluster_files.topics import Partition, Topic
@@ -586,3 +588,12 @@ def test_random_faults_have_their_own_row(advise: Advise, monkeypatch: pytest.Mo
     )
     assert (code, [row["records"] for row in rows_of(printed).values()]) == (1, ["kept", "lost-no-copy"])
     assert rows_of(printed)["random"]["faults"] == ["power-loss"]
+
+
+def test_a_crashed_checker_in_one_random_run_leaves_the_row_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+    faults = [{"kind": "kill", "at_us": 1_000_000, "duration_us": 100_000, "target": {"role": "node", "id": 1}}]
+    spec = replace(cluster(offsets_topic_num_partitions="1"), duration_us=2_000_000, faults=faults)
+    good, idle = check_run(spec), check_run(replace(spec, faults=[]))
+    monkeypatch.setattr(ClientGuarantees, "finish", _crash)
+    rows = ((good, idle), (good, idle, idle), (good, check_run(spec)))
+    assert [RowResult(outcomes).verdict for outcomes in rows] == ["valid", "unknown", "unknown"]
