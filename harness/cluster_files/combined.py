@@ -35,6 +35,7 @@ from fencepost.harness.cluster_files.running import broker_properties, reported_
 from fencepost.harness.cluster_files.stateful_sets import has_kafka, read_stateful_sets
 from fencepost.harness.cluster_files.storage import note_host_storage
 from fencepost.harness.cluster_files.strimzi import read_strimzi
+from fencepost.harness.cluster_files.terraform import is_left_out
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.cluster.precedence import (
@@ -118,7 +119,7 @@ def _folder(path: Path, notes: list[str]) -> list[File]:
     usable = _usable_forms(files) - {Form.ZOOKEEPER}
     if not any(file.form is Form.TERRAFORM and "msk" in file.text for file in files):
         usable.remove(Form.TERRAFORM)
-    taken = [file for file in files if file.form in usable]
+    taken = [file for file in files if file.form in usable and not is_left_out(file.path)]
     if not taken:
         raise PropertyError(
             f"{path}: this folder has no file *.properties of a broker, and no other file that describes a cluster"

@@ -1,8 +1,8 @@
 """Recognizes the form of a file.
 
-The form of a file is detected from its content; of its name, only the suffix `.tfvars` counts. Other forms are refused,
-and the refusal lists the settings to copy into a properties file. Java reads any text as a properties file, so a text
-is taken for one only if it has no other known form and its lines hold settings of Kafka's.
+The form of a file is detected from its content; of its name, only `.tfvars` and `.tfvars.json` count. Other forms are
+refused, and the refusal lists the settings to copy into a properties file. Java reads any text as a properties file, so
+a text is taken for one only if it has no other known form and its lines hold settings of Kafka's.
 
 Files may be UTF-8, Latin-1 or UTF-16 with a byte order mark, up to 64 MiB. Listeners are checked only in properties and
 environment files.
@@ -25,6 +25,7 @@ from fencepost.harness.cluster_files import (
     spring,
     strimzi,
 )
+from fencepost.harness.cluster_files.terraform import JSON_VARIABLES
 from fencepost.harness.cluster_files.yaml_tree import NotYaml, at, mapping_at, text_at, yaml_documents
 from fencepost.model.configuration.known import (
     is_known_to_brokers,
@@ -150,7 +151,7 @@ def recognize(path: Path) -> File:
         found = _EMPTY
     elif described_topics.is_described(text) or described_configs.is_described(text):
         found = Form.DESCRIBED
-    elif _is_terraform(text, lines, path):
+    elif path.name.endswith(JSON_VARIABLES) or _is_terraform(text, lines, path):
         found = Form.TERRAFORM
     else:
         found = next((name for name, pattern in _BY_A_LINE if pattern.search(text)), None)

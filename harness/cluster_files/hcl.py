@@ -5,7 +5,9 @@ Operators, conditions, list comprehensions, `file`, `templatefile` and common fu
 million characters.
 """
 
+import contextlib
 import json
+import math
 import operator
 import re
 import textwrap
@@ -36,6 +38,18 @@ _OPERATORS: dict[str, Callable[[Any, Any], Any]] = {
 
 class NotKnown(Exception):
     """The files do not decide a value. The argument names what is missing, and never holds a value."""
+
+
+class _NoSuchElement(NotKnown):
+    """A map or list certainly lacks an element. Terraform fails here too, so `try` takes its next argument."""
+
+
+class Incomplete(dict[str, Any]):
+    """A map that can have more members than the files show, such as the attributes of a resource."""
+
+
+class _Set(list[Any]):
+    """The result of `toset`. In a loop, each element is its own key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +133,13 @@ def as_text(value: Any) -> str:
     return value
 
 
+def _coalesce(*values: Any) -> Any:
+    for value in values:
+        if value not in (None, ""):
+            return value
+    raise _NoSuchElement("a value for coalesce")
+
+
 class Evaluator:
     """Evaluates expressions. roots: the names that they can begin with, such as `var`.
 
@@ -164,7 +185,7 @@ class Evaluator:
         return {"true": True, "false": False, "null": None}[own.word()]
 
     def _of_identifier(self, own: Expression) -> Any:
-        return self._member({**self._roots, **own.names}, own.word(), own.word())
+        return self._member(Incomplete({**self._roots, **own.names}), own.word(), own.word())
 
     def _of_string(self, own: Expression, *parts: Expression) -> Any:
         def piece(part: Expression) -> str:
@@ -206,9 +227,11 @@ class Evaluator:
 
     def _member(self, container: Any, key: Any, name: str) -> Any:
         if isinstance(container, list):
+            if not 0 <= int(key) < len(container):
+                raise _NoSuchElement(name)
             return container[int(key)]
         if not isinstance(container, dict) or as_text(key) not in container:
-            raise NotKnown(name)
+            raise NotKnown(name) if isinstance(container, Incomplete) else _NoSuchElement(name)
         return container[as_text(key)]
 
     def _of_get_attr_expr_term(self, own: Expression, base: Expression, attribute: Expression) -> Any:
@@ -216,7 +239,7 @@ class Evaluator:
         try:
             container = self.value(base)
         except NotKnown as error:
-            raise NotKnown(name if name.startswith(str(error)) else str(error)) from None
+            raise type(error)(name if name.startswith(str(error)) else str(error)) from None
         return self._member(container, attribute.word().lstrip("."), name)
 
     def _of_index_expr_term(self, _: Expression, base: Expression, index: Expression) -> Any:
@@ -260,27 +283,37 @@ class Evaluator:
         value = self.value(collection)
         if not isinstance(value, dict | list):
             raise NotKnown("a list or a map")
-        yield from value.items() if isinstance(value, dict) else enumerate(value)
+        if isinstance(value, dict):
+            yield from sorted(value.items())
+        else:
+            yield from zip(value, value, strict=True) if isinstance(value, _Set) else enumerate(value)
 
     def _of_function_call(self, own: Expression, name: Expression, *rest: Expression) -> Any:
-        arguments = [self.value(one) for one in rest[-1].parts()] if rest else []
+        given = rest[-1].parts() if rest else []
+        if name.word() == "try":
+            return self._try(given)
+        arguments = [self.value(one) for one in given]
         functions: dict[str, Callable[..., Any]] = {
             "length": len,
             "tostring": as_text,
             "tonumber": float,
             "tolist": list,
-            "toset": list,
-            "tomap": dict,
+            "toset": self._set,
+            "tomap": self._merge,
             "trimspace": str.strip,
             "chomp": str.rstrip,
-            "min": min,
-            "max": max,
-            "values": lambda mapping: list(mapping.values()),
+            "min": lambda *numbers: min(map(float, numbers)),
+            "max": lambda *numbers: max(map(float, numbers)),
+            "floor": lambda number: math.floor(float(number)),
+            "ceil": lambda number: math.ceil(float(number)),
+            "coalesce": _coalesce,
+            "keys": lambda mapping: sorted(mapping.keys()),
+            "values": lambda mapping: [one for _, one in self.pairs(mapping)],
             "range": lambda end: list(range(min(int(end), _MOST_ITEMS + 1))),
             "slice": lambda items, start, end: items[int(start) : int(end)],
             "concat": lambda *lists: [item for items in lists for item in items],
-            "merge": lambda *maps: {key: one for mapping in maps for key, one in (mapping or {}).items()},
-            "lookup": lambda mapping, key, *default: mapping.get(key, *default),
+            "merge": self._merge,
+            "lookup": self._lookup,
             "join": lambda separator, items: separator.join(as_text(self.value(item)) for item in items),
             "format": lambda form, *values: re.sub("%[dv]", "%s", form) % tuple(map(as_text, values)),
             "jsonencode": lambda value: json.dumps(self._whole(value)),
@@ -290,6 +323,35 @@ class Evaluator:
         if name.word() not in functions:
             raise NotKnown(f"the function {name.word()}")
         return functions[name.word()](*arguments)
+
+    def _try(self, choices: list[Expression]) -> Any:
+        """A value that only the files do not show is no error in Terraform, so it does not lead to the next choice."""
+        for choice in choices[:-1]:
+            with contextlib.suppress(_NoSuchElement):
+                return self.value(choice)
+        return choices[-1]
+
+    def _lookup(self, mapping: Any, key: Any, *default: Any) -> Any:
+        try:
+            return self._member(mapping, key, "an element of a map")
+        except _NoSuchElement:
+            if not default:
+                raise
+            return default[0]
+
+    def _merge(self, *maps: Any) -> dict[str, Any]:
+        merged = {key: one for mapping in maps for key, one in (mapping or {}).items()}
+        return Incomplete(merged) if any(isinstance(mapping, Incomplete) for mapping in maps) else merged
+
+    def _set(self, items: list[Any]) -> _Set:
+        """Unknown elements, such as the ids of subnets, count as different."""
+        known, unknown = {}, []
+        for item in items:
+            try:
+                known[json.dumps(self._whole(item), sort_keys=True)] = self.value(item)
+            except NotKnown:
+                unknown.append(item)
+        return _Set([*(known[key] for key in sorted(known)), *unknown])
 
     def _file(self, name: str) -> Text:
         path = self._folder / name

@@ -126,3 +126,54 @@ def test_expressions(write, tmp_path, expression, value):
 def test_expressions_without_a_value(tmp_path, expression):
     with pytest.raises(NotKnown):
         evaluated(expression, tmp_path)
+
+
+def test_files_of_variables_win_in_terraforms_order(write, tmp_path):
+    main = write(TERRAFORM, "main.tf")
+    named = write('{"zones": 3}', "test.tfvars.json")
+    for name, text, replicas in (
+        ("a_override.tf", 'variable "zones" {\n  default = 2\n}\n', "2/1/4"),
+        ("terraform.tfvars", "zones = 3", "3/2/4"),
+        ("terraform.tfvars.json", '{"zones": 2}', "2/1/4"),
+        ("a.auto.tfvars.json", '{"zones": "3"}', "3/2/4"),
+        ("b.auto.tfvars", "zones = 2", "2/1/4"),
+    ):
+        write(text, name)
+        assert summary(read(main))[1] == summary(read(tmp_path))[1] == replicas, name
+    assert summary(read(main, named))[1] == "3/2/4"
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "words"),
+    [
+        ("terraform.tfvars.json", '{"zones":', "line 1: not valid JSON"),
+        ("terraform.tfvars.json", "[2]", "one JSON object"),
+        ("override.tf.json", "{}", "blocks in JSON are not read"),
+    ],
+)
+def test_a_file_that_terraform_loads_is_never_skipped(write, name, text, words):
+    write(text, name)
+    assert words in refusal("--cluster-file", write(TERRAFORM, "main.tf"))
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        'length(toset(["a", "a"]))',
+        "values({ b = 2, a = 1 })[0]",
+        "[for key, one in { b = 2, a = 1 } : one][0]",
+        "lookup({ 3 = 1 }, var.zones, 2)",
+        "try({ a = 2 }.b, [2][1], 1)",
+        'coalesce(null, "", 1, 2)',
+        "floor(var.zones / 2)",
+    ],
+)
+def test_functions_work_as_in_terraform(write, expression):
+    assert summary(read(write(TERRAFORM.replace("var.zones > 2 ? var.zones - 1 : 1", expression))))[1] == "3/1/4"
+
+
+@pytest.mark.parametrize("hidden", ["var.unset", "data.a.b", "aws_subnet.private[0].id", "var.typed.minimum"])
+def test_try_does_not_replace_a_value_that_the_files_do_not_show(write, hidden):
+    typed = 'variable "typed" {\n  type = object({ minimum = optional(number, 1) })\n  default = {}\n}\n'
+    text = typed + TERRAFORM.replace("var.zones > 2 ? var.zones - 1 : 1", f"try({hidden}, 2)")
+    assert "which the files do not give" in refusal("--cluster-file", write(text))
