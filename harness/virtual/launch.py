@@ -21,6 +21,7 @@ from typing import NamedTuple
 
 from fencepost.harness.application.processes.instances import start_program
 from fencepost.harness.virtual.guest.channel import FORK, REAP, VARIABLE, Channel
+from fencepost.harness.virtual.guest.obstacles import LOST_PATH, Obstacle
 from fencepost.histories.errors import InputError
 
 #: A process may work for this long without waiting, in real time.
@@ -31,6 +32,7 @@ _PYTHON = re.compile(r"python[\d.]*")
 _WRAPPERS = ("sh", "bash", "dash", "zsh", "env", "nice", "nohup", "time", "timeout", "uv", "poetry", "pipenv")
 #: With these options Python does not import `sitecustomize` from PYTHONPATH.
 _ISOLATING = re.compile(r"-[a-zA-Z]*[IES][a-zA-Z]*")
+_REPLACES_PATH = re.compile(r"\bPYTHONPATH=(?!.*\$\{?PYTHONPATH)")
 
 
 class Descriptors(NamedTuple):
@@ -53,14 +55,17 @@ class Child(NamedTuple):
 Launch = Callable[[Mapping[str, str], Descriptors], Child]
 
 
-def why_not_python(words: Sequence[str]) -> str | None:
+def why_not_python(words: Sequence[str]) -> Obstacle | None:
     """Return why `guest` cannot get into this command, if that is known before it runs."""
     name = os.path.basename(words[0])
     if _PYTHON.fullmatch(name):
         options = words[1 : next((place for place, word in enumerate(words) if place and word[:1] != "-"), len(words))]
-        return next((f"Python with the option {one}" for one in options if _ISOLATING.fullmatch(one)), None)
+        option = next(filter(_ISOLATING.fullmatch, options), None)
+        return None if option is None else Obstacle(f"Python with the option {option}", "leave it out")
+    if name in _WRAPPERS:
+        return LOST_PATH if any(map(_REPLACES_PATH.search, words)) else None
     is_program = shutil.which(words[0]) is not None and _first_line(words[0])[:2] != "#!"
-    return f"a program that is not Python ({name})" if is_program and name not in _WRAPPERS else None
+    return Obstacle(f"a program that is not Python ({name})") if is_program else None
 
 
 def boot_variables(task: Mapping[str, object]) -> dict[str, str]:

@@ -11,8 +11,9 @@ import time
 from collections.abc import Callable, Mapping
 
 from fencepost.harness.virtual import launch
-from fencepost.harness.virtual.guest import channel, frames
+from fencepost.harness.virtual.guest import channel, frames, obstacles
 from fencepost.harness.virtual.guest.channel import Channel, Message
+from fencepost.harness.virtual.guest.obstacles import Obstacle
 from fencepost.harness.virtual.launch import Descriptors, Launch
 
 _READ_BYTES = 1 << 16
@@ -73,15 +74,16 @@ class Process:
             while not messages or messages[-1][0] not in (channel.WAIT, channel.HELLO):
                 if (message := self._channel.take()) is not None:
                     messages.append(message)
+                    self._has_joined = message[0] != channel.EXEC
                 elif not self._read(deadline):
-                    return [*messages, (channel.UNSUPPORTED, self._stop_endless_step())]
+                    return [*messages, (channel.UNSUPPORTED, *self._stop_endless_step())]
         except EOFError:
             what = self._explain_end()
-            return messages if what is None else [*messages, (channel.UNSUPPORTED, what)]
+            return messages if what is None else [*messages, (channel.UNSUPPORTED, *what)]
         except BaseException:
             self.kill()  # after Ctrl-C in a step, its messages would be out of turn
             raise
-        self._has_joined, self._is_waiting = True, messages[-1][0] == channel.WAIT
+        self._is_waiting = messages[-1][0] == channel.WAIT
         self._read_output()
         return messages
 
@@ -126,7 +128,7 @@ class Process:
         else:
             self._poll.unregister(descriptor)
 
-    def _stop_endless_step(self) -> str:
+    def _stop_endless_step(self) -> Obstacle:
         self._signal(signal.SIGSYS)
         deadline = time.monotonic() + _LAST_WORDS_S
         with contextlib.suppress(EOFError):
@@ -134,20 +136,20 @@ class Process:
                 pass
         self.kill()
         if not self._has_joined:
-            return f"a command that had not started Python after {self._limit_s} s"
+            return obstacles.OUTSIDE.with_detail(f"it was stopped after {self._limit_s} s")
         where = frames.place(self._frames())
-        return f"code that never waits{where} (the limit is {self._limit_s} s of real time in a row)"
+        return obstacles.BUSY_CODE.at(where).with_detail(f"the limit is {self._limit_s} s of real time in a row")
 
-    def _explain_end(self) -> str | None:
+    def _explain_end(self) -> Obstacle | None:
         """The kernel closes the channel after it has noted the exit code, so `kill` does not change that."""
         self.kill()
         if channel.SECOND_PROCESS in self._last_words:
-            return "a second Python process in one instance"
+            return obstacles.SECOND_PYTHON
         if stack := self._frames():
             package = _PACKAGE.search(stack[0][0])
             by = f"native code of {package[1]}" if package else "native code"
-            return f"a connection to another service (by {by}){frames.place(stack)}"
-        return None if self._has_joined or self.returncode else "a command that starts no Python program"
+            return obstacles.OTHER_SERVICE.with_detail(f"by {by}").at(frames.place(stack))
+        return None if self._has_joined else obstacles.OUTSIDE.with_detail(f"it ended with code {self.returncode}")
 
     def _frames(self) -> list[tuple[str, int]]:
         return [(name, int(line)) for name, line in _FRAME.findall(self._last_words.decode(errors="replace"))]

@@ -10,6 +10,7 @@ from fencepost.harness.application.processes.instances import Command, Instance,
 from fencepost.harness.application.processes.output_tail import LINES, MAX_LINE_BYTES, STDERR, STDOUT, last_lines, show
 from fencepost.harness.runs.output_lines import MOST_LINES, Line
 from fencepost.harness.virtual.guest import channel
+from fencepost.harness.virtual.guest.obstacles import Obstacle
 from fencepost.harness.virtual.launch import Launch, why_not_python
 from fencepost.harness.virtual.process import Process
 from fencepost.harness.virtual.server import Guest, VirtualServer
@@ -159,8 +160,8 @@ class VirtualSupervisor(Supervisor):
 
     def _on_message(self, instance: int, message: channel.Message) -> None:
         match message:
-            case (channel.UNSUPPORTED, what):
-                self._refuse(what)
+            case (channel.UNSUPPORTED, what, instead):
+                self._refuse(Obstacle(what, instead))
             case (channel.SHARED_FILE, path):
                 self._observed.shared_files.append(path)
             case (channel.RESULT, result):
@@ -172,10 +173,10 @@ class VirtualSupervisor(Supervisor):
             case (channel.QUIT,):
                 raise LeftDebugger
 
-    def _refuse(self, what: str) -> None:
+    def _refuse(self, what: Obstacle) -> None:
         """This ends the run, whatever `--restarts` allows, and also if a fault has asked the process to end."""
         if self._observed.unsupported is None:
-            self._observed.unsupported = f"virtual time cannot simulate {what}; run the application in real time"
+            self._observed.unsupported = what.message
             self.failures.append(self._observed.unsupported)
         self.has_ended = True
         self.kill()

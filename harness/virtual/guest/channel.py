@@ -21,8 +21,12 @@ HELLO = "hello"
 WAIT = "wait"
 #: (connection, broker id)
 CONNECT = "connect"
-#: (what cannot be simulated). The process ends.
+#: (the fields of an `Obstacle`). The process ends.
 UNSUPPORTED = "unsupported"
+#: (): it replaces itself with another program. Unless that fails, the next message must be HELLO.
+EXEC = "exec"
+#: (): it has failed to replace itself.
+EXEC_FAILED = "exec failed"
 #: (path): it has opened a database, or a file for writing, outside its run's directory.
 SHARED_FILE = "shared file"
 #: (its class and place): an exception has ended a task, a callback or a thread, and nobody has got it.

@@ -2,6 +2,7 @@
 
 import os
 import select
+import selectors
 import signal
 import socket
 import ssl
@@ -9,15 +10,15 @@ import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from . import channel, frames
+from . import channel, frames, listeners, obstacles
 from .connections import broker_at, other_service
 from .patching import original, redirect, set_attribute
 from .scheduler import scheduler
 
 #: By package, what it means if that blocks on a socket or waits for several.
 _LIBRARIES = {
-    "kafka": "a client with threads of its own (kafka-python)",
-    **{name: f"another event loop ({name})" for name in ("uvloop", "trio", "gevent", "eventlet", "twisted", "curio")},
+    "kafka": obstacles.THREADED_CLIENT.with_detail("kafka-python"),
+    **{name: obstacles.OTHER_LOOP.with_detail(name) for name in ("trio", "gevent", "eventlet", "twisted", "curio")},
 }
 #: These modules of Python run a program to learn about the machine.
 _ASK_THE_SYSTEM = ("ctypes.util", "platform", "uuid")
@@ -33,10 +34,10 @@ def install(can_simulate_sqlite: bool) -> None:
         "sqlite3.connect": lambda path: _on_database(path, can_simulate_sqlite),
     }
     sys.addaudithook(lambda event, arguments: hooks[event](*arguments) if event in hooks else None)
-    set_attribute(socket.socket, "listen", lambda *_: _refuse("a server outside asyncio"))
+    listeners.install(_on_wait)
     _watch_waiting()
     for timer in (signal.alarm, signal.setitimer):
-        redirect(timer, lambda *_: _refuse("a timer that sends a signal"))
+        redirect(timer, lambda *_: _refuse(obstacles.SIGNAL_TIMER))
 
 
 def refuse_open_connections() -> None:
@@ -55,7 +56,7 @@ def refuse_open_connections() -> None:
             set_attribute(kind, method, watched(getattr(kind, method)))
 
 
-def _refuse(what: str) -> NoReturn:
+def _refuse(what: obstacles.Obstacle) -> NoReturn:
     packages = [module.partition(".")[0] for module in frames.calling_modules()]
     scheduler.refuse(next((_LIBRARIES[package] for package in packages if package in _LIBRARIES), what))
 
@@ -66,22 +67,27 @@ def _asks_the_system() -> bool:
 
 def _on_connect(_: socket.socket, address: Any) -> None:
     host, port = address[:2] if isinstance(address, tuple) else (address, None)
-    _refuse(other_service(host, port) if broker_at(host) is None else "a Kafka client with sockets of its own")
+    _refuse(other_service(host, port) if broker_at(host) is None else obstacles.SOCKET_CLIENT)
 
 
 def _on_process(*_: object) -> None:
     if not _asks_the_system():
-        _refuse("a child process")
+        _refuse(obstacles.CHILD_PROCESS)
+
+
+def _on_wait() -> None:
+    if not _asks_the_system():
+        _refuse(obstacles.SELECT)
 
 
 def _watch_waiting() -> None:
     """Python's `selectors` tries each of these functions when it is imported, which has happened by now."""
 
     def watched(real: Callable[..., Any]) -> Callable[..., Any]:
-        return lambda *given: real(*given) if _asks_the_system() else _refuse("waiting for sockets outside asyncio")
+        return lambda *given: real(*given) if _asks_the_system() else _refuse(obstacles.SELECT)
 
-    for function in (select.select, select.poll):
-        redirect(function, watched(original(function)))
+    set_attribute(selectors.PollSelector, "_selector_cls", staticmethod(original(select.poll)))
+    redirect(select.poll, watched(original(select.poll)))
     for name in ("epoll", "kqueue"):
         if hasattr(select, name):
             kind = getattr(select, name)
@@ -101,7 +107,7 @@ def _on_open(path: Any, _: object, flags: int) -> None:
 def _on_database(path: Any, can_simulate: bool) -> None:
     name = os.fsdecode(path)
     if not can_simulate and os.environ.get("FENCEPOST_INSTANCE", "0") != "0":
-        scheduler.refuse("SQLite in several instances, with a Python that hides SQLite's functions")
+        scheduler.refuse(obstacles.HIDDEN_SQLITE)
     if name and ":memory:" not in name and "mode=memory" not in name:
         _note_file(name.removeprefix("file:").partition("?")[0] if name.startswith("file:") else name)
 

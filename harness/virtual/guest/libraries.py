@@ -8,12 +8,10 @@ from functools import partial
 from types import ModuleType
 from typing import Any
 
-from . import frames
+from . import obstacles
+from .loop import VirtualLoop
 from .patching import rebind, set_attribute
 from .scheduler import scheduler
-
-#: These use uvloop only if it is installed.
-_UVLOOP_IS_OPTIONAL = ("faststream", "uvicorn")
 
 
 def _use_python_builder(name: str, module: ModuleType) -> None:
@@ -29,7 +27,7 @@ def _hash_brokers_by_address(module: ModuleType) -> None:
 
 def _refuse_clients(module: ModuleType) -> None:
     """Only a client starts threads. Libraries import the package in case they need it."""
-    refuse = scheduler.refusing("a client with threads of its own (confluent-kafka)")
+    refuse = scheduler.refusing(obstacles.THREADED_CLIENT.with_detail("confluent-kafka"))
     for client in ("Producer", "Consumer", "_AdminClientImpl"):
         for method in ("__new__", "__init__") if hasattr(module, client) else ():
             set_attribute(getattr(module, client), method, refuse)
@@ -40,22 +38,18 @@ _CHANGES: dict[str, Callable[[ModuleType], None]] = {
     "aiokafka.record.legacy_records": partial(_use_python_builder, "LegacyRecordBatchBuilder"),
     "aiokafka.structs": _hash_brokers_by_address,
     "confluent_kafka.cimpl": _refuse_clients,
+    "uvloop": lambda module: rebind({module.Loop: VirtualLoop}),
     # It starts processes without an audit event.
     "multiprocessing.util": lambda module: set_attribute(
-        module, "spawnv_passfds", scheduler.refusing("a child process")
+        module, "spawnv_passfds", scheduler.refusing(obstacles.CHILD_PROCESS)
     ),
 }
 
 
 class _Finder(importlib.abc.MetaPathFinder):
-    """Makes the changes, and hides uvloop from those that can do without it."""
+    """Makes the changes."""
 
     def find_spec(self, name: str, path: Any = None, target: Any = None) -> Any:
-        if name == "uvloop":
-            machinery = (str(__package__), "importlib", "_frozen")
-            importer = next((one for one in frames.calling_modules() if not one.startswith(machinery)), "")
-            if importer.partition(".")[0] in _UVLOOP_IS_OPTIONAL:
-                raise ModuleNotFoundError("uvloop is not used in virtual time", name=name)
         spec: Any = importlib.machinery.PathFinder.find_spec(name, path) if name in _CHANGES else None
         if spec is not None:
             execute = spec.loader.exec_module

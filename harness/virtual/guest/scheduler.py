@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any, NoReturn
 
 from . import channel, frames
+from .obstacles import NATIVE_THREAD, Obstacle
 
 #: A thread that reads the clock this often without waiting is waiting for the clock.
 _READS_PER_STEP = 1_000
@@ -75,13 +76,13 @@ class Scheduler:
             except OSError:
                 os._exit(1)
 
-    def refuse(self, what: str, has_place: bool = False) -> NoReturn:
+    def refuse(self, what: Obstacle, has_place: bool = False) -> NoReturn:
         """End the process, because it does what cannot be simulated. An exception could be caught and ignored."""
         stack = [(frame.f_code.co_filename, frame.f_lineno) for frame in frames.callers()]
-        self.tell(channel.UNSUPPORTED, what if has_place else what + frames.place(stack))
+        self.tell(channel.UNSUPPORTED, *(what if has_place else what.at(frames.place(stack))))
         os._exit(1)
 
-    def refusing(self, what: str) -> Callable[..., NoReturn]:
+    def refusing(self, what: Obstacle) -> Callable[..., NoReturn]:
         """Return a function that refuses this, whatever its arguments are."""
         return lambda *_, **__: self.refuse(what)
 
@@ -136,7 +137,7 @@ class Scheduler:
     def require_known_thread(self) -> None:
         """Refuse a thread that `threading` has not started."""
         if _thread.get_ident() != self.current.ident:
-            self.refuse("a thread that native code has started")
+            self.refuse(NATIVE_THREAD)
 
     def _due(self) -> list[Runner]:
         return [one for one in self.runners if one.wake_us is not None and one.wake_us <= self.now_us]

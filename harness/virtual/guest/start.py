@@ -20,7 +20,7 @@ from functools import partial
 from typing import Any
 
 from . import clocks, connections, debugger, guards, libraries, loop, native, randomness, sqlite, threads, unhandled
-from .channel import REAP, SECOND_PROCESS, VARIABLE, Channel
+from .channel import EXEC, EXEC_FAILED, REAP, SECOND_PROCESS, VARIABLE, Channel
 from .patching import original, redirect
 from .scheduler import scheduler
 
@@ -78,8 +78,18 @@ def _flush_before_end() -> None:
         return function(*given, **named)
 
     atexit.register(scheduler.flush)
-    for function in (os._exit, os.abort, os.kill, os.killpg, os.execv, os.execve, signal.raise_signal):
+    for function in (os._exit, os.abort, os.kill, os.killpg, signal.raise_signal):
         redirect(function, partial(flush_and_call, original(function)))
+    for execute in (os.execv, os.execve):
+        redirect(execute, partial(_announce_exec, original(execute)))
+
+
+def _announce_exec(execute: Callable[..., Any], *given: Any, **named: Any) -> None:
+    scheduler.tell(EXEC)
+    try:
+        execute(*given, **named)
+    finally:
+        scheduler.tell(EXEC_FAILED)
 
 
 class _Unclosed(socket.socket):

@@ -164,14 +164,6 @@ asyncio.run(main())
     assert cluster.course.used_apis == {"api_versions"}
 
 
-def test_a_library_that_can_do_without_uvloop_does_not_get_it(tmp_path: Path) -> None:
-    source = """
-try: exec("import uvloop", {"__name__": "faststream.cli"})
-except ImportError as error: print(error)
-"""
-    assert printed(tmp_path, source) == ["uvloop is not used in virtual time"]
-
-
 def test_a_module_behind_a_shell_that_replaces_itself_and_serves_health_checks(tmp_path: Path) -> None:
     source = """
 async def main():

@@ -9,6 +9,7 @@ from virtual_programs import started
 
 from fencepost.harness.virtual import launch
 
+OUTSIDE = "a command that starts no Python program, or hides PYTHONPATH from it"
 NATIVE = """
 import ctypes, struct
 own = socket.socket()
@@ -23,8 +24,9 @@ def refusal(folder: Path, source: str, **arguments: object) -> str:
     result = cluster.result()
     assert result.verdict == "unknown"
     (failure,) = cluster.course.failures
-    assert failure.endswith("; run the application in real time")
-    return failure.removeprefix("virtual time cannot simulate ").removesuffix("; run the application in real time")
+    what, _, advice = failure.removeprefix("virtual time cannot simulate ").rpartition("; ")
+    assert advice.endswith("in real time" if "not Python" in what else ", or run the application in real time")
+    return what
 
 
 @pytest.mark.parametrize(
@@ -62,13 +64,9 @@ def test_another_service_is_not_reached(tmp_path: Path, source: str, what: str) 
             "a client with threads of its own (kafka-python) at app.py:3",
             marks=pytest.mark.soak,
         ),
-        ("uvloop", "import uvloop\nuvloop.run(asyncio.sleep(1))", "another event loop (uvloop) at app.py:3"),
+        ("select", "import select\nselect.select([0], [], [])", "waiting for sockets outside asyncio at app.py:3"),
         ("asyncio", "asyncio._set_running_loop(asyncio.BaseEventLoop())", "another event loop (asyncio) at app.py:2"),
-        (
-            "asyncio",
-            "asyncio.run(asyncio.to_thread(asyncio.run, asyncio.sleep(1)))",
-            "another event loop (a second one of asyncio, in a thread)",
-        ),
+        ("os", "os.execvp('true', ['true'])", f"{OUTSIDE} (it ended with code 0)"),
         ("subprocess", "import subprocess\nsubprocess.run(['true'])", "a child process at app.py:3"),
         pytest.param(
             "asyncio",
@@ -77,7 +75,7 @@ def test_another_service_is_not_reached(tmp_path: Path, source: str, what: str) 
             marks=pytest.mark.soak,
         ),
     ],
-    ids=["confluent-kafka", "kafka-python", "uvloop", "own loop", "second loop", "process", "never sleeps"],
+    ids=["confluent-kafka", "kafka-python", "select", "own loop", "exec", "process", "never sleeps"],
 )
 def test_it_is_named(tmp_path: Path, package: str, source: str, what: str) -> None:
     pytest.importorskip(package)
@@ -96,7 +94,9 @@ def test_code_that_never_waits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     [
         (("touch", "ran"), "a program that is not Python (touch)"),
         ((sys.executable, "-I", "-c", "open('ran', 'w')"), "Python with the option -I"),
-        (("sh", "-c", ":"), "a command that starts no Python program"),
+        (("sh", "-c", ":"), f"{OUTSIDE} (it ended with code 0)"),
+        (("env", "-u", "PYTHONPATH", sys.executable, "-c", "exit(3)"), f"{OUTSIDE} (it ended with code 3)"),
+        (("env", "PYTHONPATH=src", sys.executable, "-c", "open('ran', 'w')"), "a command that replaces PYTHONPATH"),
     ],
 )
 def test_commands_that_stay_outside(tmp_path: Path, words: tuple[str, ...], what: str) -> None:
