@@ -10,5 +10,5 @@ From the inside out:
 - `server`: the only module that knows sockets and the wall clock.
 
 Everything below `server`, except `security`, follows the model's rules: it is deterministic, and its callbacks are
-functions with plain arguments, so that the debugger can copy a run. The package needs the extra `wire`.
+functions with plain arguments, so that the debugger can copy a run.
 """

@@ -30,7 +30,7 @@ FILES = {
 }
 #: For each extra that users install, something that needs it and no other.
 NEEDS = {
-    "": "fencepost run --duration 1s",
+    "": "fencepost run --duration 1s && fencepost cluster --json",
     "wire": "fencepost cluster --json",
     "real": "python -c 'import fencepost.harness.real.kafka.managed.target, fencepost.harness.real.zookeeper.target'",
     "dask": "fencepost campaign --dask local --jobs 1 --seeds 1 --duration 2s",
@@ -90,8 +90,8 @@ def test_every_extra_is_tried() -> None:
 def test_an_extra_works_alone(installed: Installation, extra: str) -> None:
     installed.install(extra)
     # A cluster to which no client connects has tested nothing.
-    output = installed.run(NEEDS[extra], (2,) if extra == "wire" else (0,))
-    assert extra != "wire" or '"bootstrap_servers"' in output
+    output = installed.run(NEEDS[extra], (2,) if extra in ("", "wire") else (0,))
+    assert extra not in ("", "wire") or '"bootstrap_servers"' in output
     assert str(installed.folder) in installed.run("python -c 'import fencepost.model as model; print(model.__file__)'")
 
 

@@ -15,7 +15,7 @@ from fencepost.histories.errors import InputError
 try:
     from crc32c import crc32c
 except ImportError:
-    raise InputError("Kafka's wire protocol needs the package crc32c; pip install 'fencepost[wire]'") from None
+    raise InputError("Kafka's wire protocol needs the package crc32c; pip install crc32c") from None
 
 MAGIC = 2
 #: The bits of a batch's attributes.

@@ -66,7 +66,7 @@ def require_kio() -> None:
     try:
         importlib.import_module("kio.static.primitive")
     except ImportError:
-        raise InputError("Kafka's wire protocol needs the package kio; pip install 'fencepost[wire]'") from None
+        raise InputError("Kafka's wire protocol needs the package kio; pip install kio") from None
     finally:
         del sys.modules[_HYPOTHESIS]
         sys.modules.update(loaded)

@@ -45,7 +45,7 @@ class Authority:
             from cryptography.hazmat.primitives import serialization
             from cryptography.hazmat.primitives.serialization import pkcs12
         except ImportError:
-            raise InputError("--tls needs the package cryptography; pip install 'fencepost[wire]'") from None
+            raise InputError("--tls needs the package cryptography; pip install cryptography") from None
         names = x509.SubjectAlternativeName(map(_general_name, dict.fromkeys((*_LOCAL_NAMES, *hosts))))
         self._key = _new_key()
         own = self._certificate(_AUTHORITY_NAME, self._key)
