@@ -14,6 +14,8 @@ count too. After a loss, only findings about the lost offsets are tolerated, and
 commit of that partition. These are counted as not checked:
 
 - A skipped record below an offset that a client may have set without having read up to it.
+- A skipped record of a real cluster that retention may have removed first, or that may have replaced a marker after a
+  requested unclean election.
 - A skipped record in a partition with transactions whose topic was deleted. The group may keep its position in the next
   topic of that name, and the old one may have had a marker there.
 - A repetition, if the topic or the offset may have been deleted, or the offset set in a transaction or from outside the
@@ -26,6 +28,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import has_transactions
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import Target
@@ -33,9 +36,10 @@ from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.moved_offsets import MovedOffsets
 from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, NOT_AHEAD
 from fencepost.checkers.kafka.offsets.deletions import deletes
-from fencepost.checkers.policy.causes import NOT_OBSERVED, Cause
+from fencepost.checkers.policy.causes import NOT_OBSERVED, UNCLEAN_ELECTION, Cause
 from fencepost.checkers.state.group_losses import loss_at, loss_of_commit
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
@@ -86,12 +90,16 @@ class Delivery(ConsumerChecker):
     name = "delivery"
     rules = (AFTER_REVOCATION, NOT_AHEAD, HAND_OVER)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    needs: frozenset[str] = frozenset()  # polls and commits suffice for AutoCommitNotAhead
     consumes = frozenset({ev.ConsumerState.F, ev.NodeStopped.F})  # through the timeline
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._partitions: dict[tuple[str, str], _Partition] = defaultdict(_Partition)
-        #: partition -> offset -> the acknowledgement of a record there
+        self._is_real = header.get("target") == "kafka"
+        #: partition -> the log start offset in a real cluster's final read
+        self._log_starts: dict[str, int] = {}
+        #: partition -> offset -> the acknowledgement or the final read of a record there
         self._written: dict[str, dict[int, Event]] = {}
         self._open: dict[int, Event] = {}
         #: The groups that report their rebalances.
@@ -146,6 +154,16 @@ class Delivery(ConsumerChecker):
             offsets = map(event.offset_at, range(len(event.records)))
             self._written.setdefault(event.key, {}).update((offset, event) for offset in offsets if offset is not None)
 
+    @handles(OK)
+    def _on_final_read(self, event: ev.FinalRead) -> None:
+        """A record must be delivered even if its producer did not wait for all replicas, or got no response."""
+        if not self._is_real:
+            return
+        self._log_starts[event.key] = event.log_start_offset or 0
+        for offset, record in event.records:
+            if record not in self._uncommitted:
+                self._written.setdefault(event.key, {}).setdefault(offset, event)
+
     @handles()
     def _on_operation(self, event: ev.CommitOffsets | ev.Poll) -> None:
         if event.type == INVOKE:
@@ -196,7 +214,7 @@ class Delivery(ConsumerChecker):
         consumer = self.state.timeline.consumers.now.get(name or "")
         for key, records in event.records.items():
             partition = self._partitions[group, key]
-            partition.note_returned(records, invocation if self.header.get("target") else event)
+            partition.note_returned(records, invocation if self._is_real else event)
             if name is None or not records:
                 continue
             if consumer is None or key not in consumer.owned:
@@ -231,10 +249,10 @@ class Delivery(ConsumerChecker):
     def finish(self) -> Result:
         self._moved.finish()
         for (group, key), partition in self._partitions.items():
-            if group in self._reporting:
+            if self._is_real or group in self._reporting:
                 self._check_repeated(group, key, partition)
                 self._check_skipped(group, key, partition)
-        return super().finish() if self._reporting else self.not_applicable()
+        return super().finish() if self._is_real or self._reporting else self.not_applicable()
 
     def _check_repeated(self, group: str, key: str, partition: _Partition) -> None:
         for offset, last, since, revocation, poll, cause in partition.repetitions:
@@ -284,6 +302,11 @@ class Delivery(ConsumerChecker):
     def _may_skip(self, rule: Rule, group: str, key: str, offset: int, event: Event) -> bool:
         """Whether the group may have passed the offset. That is counted once for each commit or poll."""
         reason = self._moved.why_skipped(group, key, offset, event.index)
+        if offset < self._log_starts.get(key, 0):
+            reason = NOT_OBSERVED
+        elif self._is_real and has_transactions(self.header):
+            elections = unclean_elections(self.state.timeline, key)
+            reason = UNCLEAN_ELECTION if any(one.asked.index < event.index for one in elections) else reason
         if reason is not None and self.is_new(rule, key, event.index, reason):
             self.skip(rule, reason)
         return reason is not None
