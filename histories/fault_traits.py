@@ -50,6 +50,8 @@ class Trait(Flag):
 
     DELAYS_FSYNC = auto()
     FILLS_DISK = auto()
+    #: The target's writes fail, so its process may exit.
+    FAILS_WRITES = auto()
     #: Destroys all data of the target. Skipped if that is the last copy, unless the fault is `asked` or `beyond`.
     WIPES_DISK = auto()
     #: Fails one of a broker's `log.dirs`.
@@ -109,8 +111,8 @@ TRAITS: dict[str, Trait] = {
     # Disks
     "slow-fsync": Trait.DELAYS_FSYNC | Trait.NEEDS_PRELOAD,
     "stalled-disk": Trait.DELAYS_FSYNC | Trait.NEEDS_PRELOAD,
-    "full-disk": Trait.FILLS_DISK,
-    "io-error": Trait.NEEDS_PRELOAD,
+    "full-disk": Trait.FILLS_DISK | Trait.FAILS_WRITES,
+    "io-error": Trait.FAILS_WRITES | Trait.NEEDS_PRELOAD,
     "log-directory-gone": Trait.KILLS_PROCESS,
     "torn-tail": Trait.KILLS_PROCESS | Trait.SIMULATION_ONLY,
     "corrupted-record": Trait.SIMULATION_ONLY,

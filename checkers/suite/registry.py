@@ -2,11 +2,14 @@
 
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.checker import Application
+from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
 from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders, StaleRequests
 from fencepost.checkers.kafka.black_box.owners import DescribedOwners
 from fencepost.checkers.kafka.black_box.refusals import Refusals
+from fencepost.checkers.kafka.black_box.returns import Returns
 from fencepost.checkers.kafka.black_box.services import Services
+from fencepost.checkers.kafka.black_box.stalls import Stalls
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.clients.access import DenialEnforced
@@ -143,6 +146,9 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ReportedLeaders,
     ReportedEpochs,
     Services,
+    Exits,
+    Returns,
+    Stalls,
     StaleRequests,
     DescribedOwners,
     ClientMetadata,

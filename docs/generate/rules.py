@@ -17,6 +17,7 @@ _MODES = {
     (KRAFT,): "KRaft-only",
     (MIGRATION,): "",
     (ENSEMBLE,): "ensemble",
+    (*KAFKA_MODES, ENSEMBLE): "also ensemble",
 }
 #: A note of up to this many characters is repeated for each of its rules.
 _REPEATED = 330

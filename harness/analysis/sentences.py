@@ -26,6 +26,7 @@ _NODES = ("broker", "candidate", "from", "leader", "replica", "to", "told_by")
 _SENTENCES = {
     "node-started": "{who} started",
     "node-stopped": "{who} stopped ({how})",
+    "node exited": "{who} exited by itself (exit code {exit_code})",
     "node-paused": "{who} was paused",
     "node-resumed": "{who} resumed after a pause",
     "disk-failed": "{who} could not write {key} because its disk is {failure}",
@@ -68,6 +69,8 @@ _SENTENCES = {
     "broker-registered": "{who} is registered with broker epoch {broker_epoch}",
     "broker-state": "{who} is {state}",
     "stale-request": "{who} received {request} with stale epochs ({epochs})",
+    "broker-polled": "{who} answered a request for metadata",
+    "broker-polled refused": "{who} did not answer a request for metadata",
     "leader-seen": "{who} was reported as the leader of {key} (leader epoch {leader_epoch}, ISR {isr}) by {told_by}",
     "leader-start": "{who} became the leader of {key} (leader epoch {leader_epoch}, ISR {isr}, "
     "start offset {epoch_start_offset})",
@@ -192,6 +195,8 @@ def _observation(event: Event, who: str, past: Past) -> str:
                 value.update(verdict=verdict, producer_id=producer_id, producer_epoch=epoch)
             case ev.ZkSessionExpired() if event.session in past.session_owners:
                 kind, value = "broker session expired", {"broker": past.session_owners[event.session]}
+            case ev.NodeStopped(exit_code=int()):
+                kind = "node exited"
             case ev.ZkAnswered(path=None):
                 value.update(path="several znodes")
     template = _SENTENCES.get(kind) or _SENTENCES.get(event.f, "{who}: {f}")

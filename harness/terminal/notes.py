@@ -5,6 +5,8 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from fencepost.checkers.kafka.black_box.exits import Exits
+from fencepost.checkers.kafka.black_box.stalls import Stalls
 from fencepost.checkers.kafka.run.gaps import BeyondPromises
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
@@ -31,7 +33,7 @@ _WHICH_CHECKS = {
 
 def checker_notes(verdict: str, checkers: Iterable[tuple[str, Iterable[str]]]) -> list[str]:
     """Return the notes that are shown with the verdict. checkers: the name and the notes of each."""
-    shown = (BeyondPromises.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
+    shown = (BeyondPromises.name, Exits.name, Stalls.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
     return [
         note for name, notes in checkers if name in shown for note in notes if not note.startswith("nothing to check")
     ]

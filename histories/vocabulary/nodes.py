@@ -20,9 +20,14 @@ class NodeStarted(Observation, f="node-started", section=Section.PROCESSES):
 
 
 class NodeStopped(Observation, f="node-stopped", section=Section.PROCESSES):
-    """A process ended."""
+    """A process ended.
+
+    A real server that exits unasked has its exit_code, negative for a signal, and the last lines of its log.
+    """
 
     how: Literal["kill", "shutdown", "power-loss"]
+    exit_code: int | None = None
+    log_tail: Sequence[str] = ()
 
 
 class NodePaused(Observation, f="node-paused", section=Section.PROCESSES):
@@ -111,6 +116,13 @@ class LeaderSeen(KeyedObservation, f="leader-seen", section=Section.REAL_CLUSTER
     replicas: Sequence[int]
     told_by: int
     leader_epoch: Epoch
+
+
+class BrokerPolled(Observation, f="broker-polled", section=Section.REAL_CLUSTERS):
+    """The broker answered a request for metadata, or with `error` did not.
+
+    An unchanged outcome is recorded once a second.
+    """
 
 
 class StaleRequest(Observation, f="stale-request", section=Section.REAL_CLUSTERS, key="partition"):

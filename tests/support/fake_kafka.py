@@ -30,6 +30,8 @@ class FakeKafka:
         self.defaults: dict[str, str] = {"min.insync.replicas": "1"}
         self.logs: dict[TopicPartition, list[bytes]] = {}
         self.denied: set[str] = set()
+        #: Returns whether a broker fails to answer the observer.
+        self.is_silent: Callable[[int], bool] = lambda _: False
         self._lock = threading.Lock()
         self._manager = Answer(
             run=lambda _, request, __: self._described(request),
@@ -41,7 +43,7 @@ class FakeKafka:
         patch(Connector, "producer", lambda *_: self)
         patch(Connector, "member", lambda *_: _Consumer(self))
         patch(Connector, "reader", lambda _: _Consumer(self))
-        patch(Connector, "plain", lambda _: Answer(cluster=Answer(brokers=list)))
+        patch(Connector, "plain", lambda _: Answer(cluster=self, send_and_receive=self._metadata))
         patch(pool, "_QUIET_US", 1_000_000)
         patch(cleanup, "_PAUSE_S", 0)
 
@@ -58,6 +60,14 @@ class FakeKafka:
             log.append(value)
             offset = len(log) - 1
         return Answer(get=lambda _: Answer(offset=offset))
+
+    def brokers(self) -> list[Any]:
+        return [Answer(node_id=1), Answer(node_id=2)]
+
+    def _metadata(self, broker: int, *_: Any) -> Any:
+        if self.is_silent(broker):
+            raise library.KafkaConnectionError
+        return Answer(controller_id=1, topics=[])
 
     def describe_cluster(self) -> dict[str, Any]:
         return {"brokers": [{"broker_id": 1}, {"broker_id": 2}]}

@@ -1,6 +1,6 @@
 """Real clusters.
 
-A real cluster is checked by what its clients and brokers report, with the rules marked *real* and this one.
+A real cluster is checked by what its clients and brokers report, with the rules marked *real* and these.
 
 A record is lost if the final read goes past its offset or shows a later record. The verdict is UNKNOWN if that read
 ends before the record (a new leader's high watermark may lag) or begins after it (retention may have removed it). It is

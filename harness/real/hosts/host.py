@@ -83,6 +83,11 @@ class Host:
         """Whether the server's process is alive, even if paused."""
         return self._process is not None and self._process.poll() is None
 
+    @property
+    def exit_code(self) -> int | None:
+        """The exit code of the last process, negative for a signal. None while it runs."""
+        return None if self._process is None else self._process.poll()
+
     def kill(self) -> None:
         """Send SIGKILL and wait until the process is gone. Its files stay."""
         self._paused = False
@@ -122,10 +127,13 @@ class Host:
             return False
         return True
 
+    def log_text(self) -> str:
+        """Return the whole log."""
+        return self.log.read_text(encoding="utf-8", errors="replace") if self.log.exists() else ""
+
     def log_tail(self) -> str:
         """Return the last lines of the log."""
-        text = self.log.read_text(encoding="utf-8", errors="replace") if self.log.exists() else ""
-        return "\n".join(text.splitlines()[-_LAST_LINES:])
+        return "\n".join(self.log_text().splitlines()[-_LAST_LINES:])
 
     # --- clients ------------------------------------------------------------------------------------------------------
 

@@ -5,6 +5,7 @@ A subclass defines the nodes, their command lines (`command`), their roles, and 
 """
 
 import errno
+import threading
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
@@ -15,6 +16,7 @@ from fencepost.harness.real.hosts.preload import library
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.network import packet_delay, resets
 from fencepost.harness.real.network.links import Links
+from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.fault_traits import Trait, has_trait, kinds_with
 
@@ -22,6 +24,10 @@ _LINKS = Trait.CUTS_LINKS | Trait.LOSES_PACKETS
 _SLOW = Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES
 _NETWORK = _LINKS | _SLOW | Trait.RESETS_CONNECTIONS
 _SIMULATION_ONLY = "only the simulation can inject this fault"
+#: How much of its log is recorded when a server exits.
+_TAIL_LINES, _TAIL_COLUMNS = 3, 200
+#: How often a server that exits is started again after the heal.
+_RESTARTS = 5
 
 
 class RealCluster:
@@ -32,6 +38,7 @@ class RealCluster:
     gaps: one sentence for each thing that did not go as planned. With a gap, the verdict cannot be VALID.
     recovery_checked: false once clients may go unserved for a reason other than the servers.
     warnings: lines for the user that are not stored.
+    secrets: the values that are removed from what servers have logged.
     """
 
     controllers: Sequence[int] = ()
@@ -39,6 +46,7 @@ class RealCluster:
     zookeepers: Sequence[int] = ()
     client_ids: Sequence[int] = ()
     racks: Mapping[int, str] = MappingProxyType({})
+    secrets: Sequence[str] = ()
     protocol_faults = None
     #: The reason for faults that make no sense on this cluster. It is not printed before a run.
     NOT_APPLICABLE: ClassVar[str] = "there is no Kafka here"
@@ -59,6 +67,11 @@ class RealCluster:
         #: The nodes that run according to the history -> how often each was started.
         self._running: dict[int, int] = {}
         self._starts: Counter[int] = Counter()
+        self._restarts: Counter[int] = Counter()
+        #: The nodes whose current process has got SIGTERM.
+        self._terminated: set[int] = set()
+        #: Keeps the observer from taking a kill by the nemesis for an exit.
+        self._processes = threading.RLock()
 
     def host(self, node_id: int) -> Host:
         """Return the node's host, creating it on first use."""
@@ -85,9 +98,11 @@ class RealCluster:
 
     def poll_state(self) -> None:
         """Record changes; the observer thread calls this repeatedly. The base class records exited processes."""
-        for node_id in list(self._running):
-            if not self.host(node_id).is_running:
-                self._ended(node_id, "shutdown")
+        self.record_exits()
+
+    def has_recovered(self) -> bool:
+        """Return whether the servers are back after the heal, as far as the clients' success does not show it."""
+        return True
 
     def read_final_state(self) -> None:
         """Record what can be read only after the run."""
@@ -205,23 +220,53 @@ class RealCluster:
     def start_node(self, node_id: int) -> None:
         if node_id in self.client_ids or self.host(node_id).is_running:
             return
-        self._ended(node_id, "shutdown")
-        self.host(node_id).start(self.command(node_id))
-        self._starts[node_id] += 1
-        self._running[node_id] = self._starts[node_id]
-        self.observe("node-started", node_id, epochs={"incarnation": self._starts[node_id]})
+        with self._processes:
+            self.record_exits()
+            self._terminated.discard(node_id)
+            self.host(node_id).start(self.command(node_id))
+            self._starts[node_id] += 1
+            self._running[node_id] = self._starts[node_id]
+            self.observe("node-started", node_id, epochs={"incarnation": self._starts[node_id]})
+
+    def restart_exited(self, outside: Sequence[int]) -> None:
+        """Start the servers that have exited, as a supervisor would. outside: those that must stay down."""
+        for node_id in self._starts:
+            if node_id not in outside and not self.is_running(node_id) and self._restarts[node_id] < _RESTARTS:
+                self._restarts[node_id] += 1
+                self.start_node(node_id)
 
     def kill(self, node_id: int) -> None:
-        self.host(node_id).kill()
-        self._ended(node_id, "kill")
+        with self._processes:
+            self.record_exits()
+            self.host(node_id).kill()
+            self._ended(node_id, "kill")
 
     def power_off(self, node_id: int) -> None:
-        self.host(node_id).cut_power()
-        self._ended(node_id, "power-loss")
+        with self._processes:
+            self.record_exits()
+            self.host(node_id).cut_power()
+            self._ended(node_id, "power-loss")
 
-    def _ended(self, node_id: int, how: str) -> None:
+    def record_exits(self) -> None:
+        """Record the processes that have ended since the last call."""
+        with self._processes:
+            for node_id in list(self._running):
+                host = self.host(node_id)
+                if host.is_running:
+                    continue
+                if node_id in self._terminated:
+                    self._ended(node_id, "shutdown")
+                else:
+                    self._ended(node_id, "shutdown", exit_code=host.exit_code, log_tail=self._last_messages(host))
+
+    def _last_messages(self, host: Host) -> list[str]:
+        """Return the end of the log, without the indented frames of stack traces."""
+        lines = [line for line in redacted(host.log_text(), self.secrets).splitlines() if line[:1].strip()]
+        return [line[:_TAIL_COLUMNS] for line in lines[-_TAIL_LINES:]]
+
+    def _ended(self, node_id: int, how: str, **fields: Any) -> None:
         if self._running.pop(node_id, None) is not None:
-            self.observe("node-stopped", node_id, {"how": how})
+            self.observe("node-stopped", node_id, {"how": how, **fields})
 
     def pause(self, node_id: int) -> None:
         self.host(node_id).pause()
@@ -236,7 +281,10 @@ class RealCluster:
         self.recorder.observe(0, f, node_id, None, {} if value is None else value, None, epochs)
 
     def shut_down(self, node_id: int) -> None:
-        self.host(node_id).terminate()
+        with self._processes:
+            self.record_exits()
+            self._terminated.add(node_id)
+            self.host(node_id).terminate()
 
     # --- links --------------------------------------------------------------------------------------------------------
 

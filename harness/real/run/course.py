@@ -110,6 +110,7 @@ def real_run(
     left: list[str] = []
     with interruptible(), target.sandbox() as sandbox, ExitStack() as at_the_end:
         cluster = target.cluster(sandbox, WallClock())
+        cluster.secrets = target.secrets
         # The user must learn of leftovers on the cluster even after a crash.
         at_the_end.callback(lambda: warn_unstored((*cluster.warnings, *left)))
         try:

@@ -99,8 +99,12 @@ def execute(
             injector.heal(recovery_us)
         healed.set()
 
+    def is_recovered() -> bool:
+        cluster.restart_exited(injector.outside())
+        return clients.have_ended and (not cluster.recovery_checked or cluster.has_recovered())
+
     def wait(is_over: Callable[[], bool], until_us: int) -> None:
-        while not (is_over() or clients.have_ended or interrupted.is_set()) and clock.now_us < until_us:
+        while not (is_over() or interrupted.is_set()) and clock.now_us < until_us:
             if clock.failure is not None:
                 raise clock.failure
             if not (healed.is_set() or isinstance(clients, Script)):
@@ -120,11 +124,11 @@ def execute(
             watch.begin("reproducing the flaw")
         else:
             watch.begin("injecting faults", "seconds", spec.duration_us / 1_000_000)
-        wait(healed.is_set, spec.duration_us + _LATE_HEAL_US)
+        wait(lambda: healed.is_set() or clients.have_ended, spec.duration_us + _LATE_HEAL_US)
         if healed.is_set():
             watch.begin("recovering", limit_s=recovery_us / 1_000_000)
             clients.begin_recovery()
-            wait(lambda: False, clock.now_us + recovery_us + _BEYOND_RECOVERY_US)
+            wait(is_recovered, clock.now_us + recovery_us + _BEYOND_RECOVERY_US)
         if interrupted.is_set():
             cluster.give_up(f"it was interrupted at {seconds(clock.now_us)}")
         elif not healed.is_set():
@@ -134,6 +138,7 @@ def execute(
         _stop(cluster, clients, observer)
     if cluster.recovery_checked:
         clients.afterwards()
+    cluster.record_exits()
     cluster.read_final_state()
     cluster.recorder.fault(0, "quiet-end", None, cluster.describe())
 
@@ -209,7 +214,7 @@ def store_logs(cluster: RealCluster, run_directory: Path, secrets: Sequence[str]
         folder.mkdir(exist_ok=True)
         for node_id, host in cluster.sandbox.hosts.items():
             if host.log.exists():
-                text = redacted(host.log.read_text(encoding="utf-8", errors="replace"), secrets)
+                text = redacted(host.log_text(), secrets)
                 (folder / f"{node_id}.log").write_text(text, encoding="utf-8")
     except OSError as error:
         raise StoreError(f"{folder}: the servers' logs cannot be stored: {error.strerror}") from None

@@ -4,12 +4,15 @@ import queue
 import threading
 from typing import Any
 
+from fencepost.checkers.kafka.black_box.returns import absences
+from fencepost.checkers.state.event_index import EventIndex
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.workload import renamed
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.observation.observer import Observer
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.histories.vocabulary import Heal
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 
 
@@ -70,7 +73,12 @@ class ObservedCluster(RealCluster):
 
     def poll_state(self) -> None:
         super().poll_state()
-        self.observer.poll_state()
+        self.observer.poll_state(self.brokers)
+
+    def has_recovered(self) -> bool:
+        events = EventIndex()
+        events.take_all(list(self.recorder.events))
+        return not absences(events, events.all(Heal)[-1], self.brokers)
 
     def roles(self) -> dict[str, list[int]]:
         """Return the active controller that the brokers report. Deposed controllers are not known."""

@@ -7,6 +7,7 @@ A broker forwards DescribeQuorum over its one connection to the controller, wher
 behind it. So the voters are asked directly if their addresses are known.
 """
 
+import time
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -17,12 +18,14 @@ from kafka.protocol.admin import DescribeQuorumRequest
 from kafka.protocol.metadata import MetadataRequest
 
 from fencepost.harness.real.kafka.connection.connector import Connector
-from fencepost.harness.real.kafka.connection.failures import FAILURES
+from fencepost.harness.real.kafka.connection.failures import FAILURES, name_of
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.run.wall_clock import WallRecorder
+from fencepost.model.protocol import errors
 
 #: The observations that this module records.
-OBSERVATIONS = ("leader-seen", "raft-state")
+OBSERVATIONS = ("leader-seen", "raft-state", "broker-polled")
+_REPEAT_S = 1.0
 _TIMEOUT_MS = 500
 _QUORUM = "__cluster_metadata"
 
@@ -61,17 +64,23 @@ class Observer:
         self._fetched: dict[int, tuple[int, int]] = {}
         #: (broker, partition) -> the broker's last report
         self._last_reports: dict[tuple[int, str], Any] = {}
+        #: broker -> whether it answered the last poll that was recorded, and when that was
+        self._recorded: dict[int, tuple[bool, float]] = {}
 
-    def poll_state(self) -> None:
+    def poll_state(self, brokers: Sequence[int]) -> None:
         """Poll every voter and broker. One that does not answer is polled again in the next call."""
         for address, port in self._voters:
             self._ask_voter(address, port)
         try:
             self._client = self._client or self._connector.plain()
-            brokers = sorted(broker.node_id for broker in self._client.cluster.brokers())
-            self.missed.update(self.answered.keys() - brokers)
-            for broker in brokers:
-                self._ask(self._client, broker)
+            listed = {broker.node_id for broker in self._client.cluster.brokers()}
+            for broker in sorted(listed.union(brokers)):
+                if broker in listed:
+                    self._ask(self._client, broker)
+                else:
+                    self._take_outcome(broker, errors.BROKER_NOT_AVAILABLE)
+                    # Otherwise the library learns of the broker's return only after minutes.
+                    self._client.poll(_TIMEOUT_MS, self._client.cluster.request_update())
         except FAILURES:
             return
 
@@ -84,16 +93,29 @@ class Observer:
             topics = [MetadataRequest.MetadataRequestTopic(name=topic) for topic in self._topics]
             request = MetadataRequest(topics=topics, allow_auto_topic_creation=False)
             answer = client.send_and_receive(broker, request, _TIMEOUT_MS)
-            self.answered[broker] += 1
-            self._take_metadata(broker, answer)
-            if self._without_quorum or self._voters:
-                return
+        except FAILURES as failure:
+            self._take_outcome(broker, name_of(failure))
+            return
+        self._take_outcome(broker, None)
+        self._take_metadata(broker, answer)
+        if self._without_quorum or self._voters:
+            return
+        with suppress(*FAILURES):
             partition = DescribeQuorumRequest.TopicData.PartitionData(partition_index=0)
             quorum = DescribeQuorumRequest(
                 topics=[DescribeQuorumRequest.TopicData(topic_name=_QUORUM, partitions=[partition])]
             )
             self._take_quorum(client.send_and_receive(broker, quorum, _TIMEOUT_MS))
-        except FAILURES:
+
+    def _take_outcome(self, broker: int, error: str | None) -> None:
+        has_answered, now_s = error is None, time.monotonic()
+        had_answered, recorded_s = self._recorded.get(broker, (None, now_s))
+        if has_answered != had_answered or now_s - recorded_s >= _REPEAT_S:
+            self._recorded[broker] = has_answered, now_s
+            self._recorder.observe(0, "broker-polled", broker, None, {}, error, None)
+        if has_answered:
+            self.answered[broker] += 1
+        else:
             self.missed[broker] += 1
             # Record all of its partitions again when it answers, so that the history shows its return.
             self._last_reports = {place: report for place, report in self._last_reports.items() if place[0] != broker}
@@ -112,7 +134,7 @@ class Observer:
         epoch, isr, replicas = partition.leader_epoch, sorted(partition.isr_nodes), list(partition.replica_nodes)
         if epoch >= self._epochs.get(key, -1):
             self._epochs[key], self.leaders[key], self.replicas[key] = epoch, partition.leader_id, replicas
-        report = (str(topic.topic_id), partition.leader_id, epoch, isr)
+        report = (str(topic.topic_id), partition.leader_id, epoch, isr, replicas)
         if self._last_reports.get((broker, key)) != report:
             self._last_reports[broker, key] = report
             value = {"topic_id": report[0], "isr": isr, "replicas": replicas, "told_by": broker}

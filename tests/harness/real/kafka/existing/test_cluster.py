@@ -80,6 +80,15 @@ def test_a_broker_without_acls_is_valid_and_no_secret_or_foreign_name_is_stored(
     assert FOREIGN not in _stored()
 
 
+def test_a_broker_that_does_not_return_after_its_start_command_is_invalid(
+    command: Command, kafka: FakeKafka, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(ExistingTarget, "recovery_us", 1_000_000)
+    kafka.is_silent = lambda broker: Path(f"down-{broker}").exists()
+    code, out, _ = command(*_RUN, *_schedule(("kill", 1)), "--kill", "touch down-{node}", "--start", "true {node}")
+    assert (code, "ServerEventuallyReturns" in out) == (1, True)
+
+
 def test_the_verdict_stands_if_neither_clean_up_nor_store_work(command: Command, kafka: FakeKafka) -> None:
     kafka.denied.add("delete")
     code, out, err = command(

@@ -94,7 +94,7 @@ def test_acks_1_loses_what_only_a_deposed_leader_had(tmp_path: Path) -> None:
     assert verdicts == {
         **dict.fromkeys(verdicts, "valid"),
         "client-guarantees": "invalid",
-        **dict.fromkeys(("described-owners", "delivery"), "not-applicable"),
+        "described-owners": "not-applicable",
     }
     assert {"raft-elections", "told-leaders", "stale-requests", "client-metadata", "services"} < set(verdicts)
 
@@ -136,6 +136,37 @@ def test_a_sound_cluster_is_valid_under_kills_partitions_and_pauses(tmp_path: Pa
     assert _run_schedule(tmp_path, schedule, *arguments, duration="27s")["violations"] == []
 
 
+#: What the launcher of broker 3 does -> the rules that this breaks. Its second start follows a kill or the heal.
+_LAUNCHERS = {
+    'mkdir once || exec "$@"; "$@" & until [ -d data/orders-0 ]; do sleep 1; done; kill -9 $!; wait': {
+        "NoUnexplainedExit"
+    },
+    'mkdir once && exec "$@"': {"NoUnexplainedExit", "ServerEventuallyReturns"},
+}
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize("launcher", first_or_all(_LAUNCHERS))
+def test_a_broker_that_dies_by_itself_is_invalid(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, launcher: str
+) -> None:
+    java = tmp_path / "bin" / "java"
+    java.parent.mkdir()
+    java.write_text(
+        f'#!/bin/sh\nset -- "{java_command("", "")[0]}" "$@"\n[ "${{PWD##*/}}" = 3 ] || exec "$@"\n'
+        f"{launcher}\necho FATAL wrong key marked-secret; exit 7\n"
+    )
+    java.chmod(0o755)
+    monkeypatch.setenv("JAVA_HOME", str(tmp_path))
+    (tmp_path / "server.properties").write_text("min.insync.replicas=2\nplugin.key=marked-secret\n")
+    kill = {"kind": "kill", "at": "15s", "duration": "1s", "target": "node 3"}
+    report = _run_schedule(tmp_path, [kill], "--combined", "--server-properties", "server.properties", duration="17s")
+    assert {violation["rule"] for violation in report["violations"]} == _LAUNCHERS[launcher]
+    message = report["violations"][0]["message"]
+    assert message.startswith("Server 3 exited with code 7")
+    assert message.endswith("FATAL wrong key [hidden].")
+
+
 _UNWRITTEN = "No acks=all produce to orders-0 succeeded"
 #: A schedule -> its arguments, the rule that it breaks, and words of the violation.
 _EXAMPLES = {
@@ -159,7 +190,7 @@ _SCENARIOS = {
 def test_an_example_shows_a_flaw_of_a_release(tmp_path: Path, schedule: str) -> None:
     arguments, rule, message = _EXAMPLES[schedule]
     report = _run(tmp_path, "--schedule", schedule, *arguments)
-    assert {violation["rule"] for violation in report["violations"]} == {rule}
+    assert {violation["rule"] for violation in report["violations"]} - {"IsrEventuallyConverges"} == {rule}
     assert any(message in violation["message"] for violation in report["violations"])
 
 

@@ -1,0 +1,118 @@
+"""Checks that real servers stay up unless a fault stops them.
+
+*NoUnexplainedExit.* Example: broker 3 exits with code 1 at 8 s, and the only fault was a pause of broker 1.
+
+*NoUnexplainedExit.* These exits are expected, and a note names each:
+
+- The server's disk was failing, at most a minute before.
+- A broker gave up its start while a fault kept it from ZooKeeper or the quorum.
+- A ZooKeeper-mode broker started while the session of its killed process could still hold its id.
+- A voter or ZooKeeper server exited after one of them had lost its disk, and before the heal.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.fault_traits import Trait, has_trait
+
+UNEXPLAINED_EXIT = Rule(
+    "NoUnexplainedExit", "A server exits only if a fault makes it.", "Jepsen", (*KAFKA_MODES, ENSEMBLE), assumes=()
+)
+
+_STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY
+#: How long a server may take to exit after a failed write.
+_EXIT_US = 60_000_000
+
+
+class Exits(BaseChecker):
+    """Looks for the cause of each exit among the faults before it."""
+
+    name = "exits"
+    rules = (UNEXPLAINED_EXIT,)
+    targets = (Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
+    consumes = frozenset({ev.NodeStarted.F})  # through the timeline
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._quorum: list[int] = header.get("zookeepers") or header.get("controllers") or []
+        #: From when the node of the current event could reach the whole quorum. Its exit hides that.
+        self._connected_us = 0
+
+    def before(self, event: Event) -> None:
+        if isinstance(event, ev.NodeStopped):
+            self._connected_us = self.state.faults.healthy_since([event.node, *self._quorum])
+
+    @handles()
+    def _on_stopped(self, stop: ev.NodeStopped) -> None:
+        start = self.state.timeline.last(stop.index, ev.NodeStarted, node=stop.node)
+        started_us = 0 if start is None else start.time_us
+        if stop.how != "shutdown" or self._was_requested(stop, started_us):
+            return
+        code = "" if stop.exit_code is None else f" {_exit_words(stop.exit_code)}"
+        words = f"{stop.node} exited{code} at {seconds(stop.time_us)}"
+        cause = self._disk_fault(stop, started_us) or (start and self._failed_start(start, stop))
+        if cause:
+            self.notes.append(f"server {words}, as expected: {cause}")
+        else:
+            self.report(UNEXPLAINED_EXIT, f"Server {words}, and no fault explains that.{log_words(stop)}", stop)
+
+    def _was_requested(self, stop: ev.NodeStopped, started_us: int) -> bool:
+        """Earlier releases recorded no exit code, so its absence does not prove a request."""
+        return stop.exit_code is None and any(
+            stop.node in fault.nodes
+            and has_trait(fault.f, _STOPS)
+            and (started_us <= fault.time_us or stop.time_us <= fault.time_us + fault.duration_us)
+            for fault in self.state.timeline.all(ev.Injected)
+        )
+
+    def _disk_fault(self, stop: ev.NodeStopped, started_us: int) -> str | None:
+        for fault in self.state.timeline.all(ev.Injected):
+            if fault.error is not None:
+                continue
+            end_us = fault.time_us + fault.duration_us
+            is_recent = started_us < end_us and stop.time_us <= end_us + _EXIT_US
+            if has_trait(fault.f, Trait.FAILS_WRITES) and stop.node in fault.nodes and is_recent:
+                return f"its writes failed ({fault.f})"
+            is_in_quorum = {stop.node, *fault.nodes} <= {*self._quorum}
+            if has_trait(fault.f, Trait.WIPES_DISK) and is_in_quorum and self.state.faults.heal is None:
+                return "a server of the quorum had lost its disk"
+        return None
+
+    def _failed_start(self, start: ev.NodeStarted, stop: ev.NodeStopped) -> str | None:
+        timeline, broker = self.state.timeline, stop.node
+        has_served = any(seen.told_by == broker for seen in timeline.later(start.index, ev.LeaderSeen))
+        if has_served or broker not in self.header.get("brokers", ()):
+            return None
+        was_cut_off = self._connected_us > start.time_us
+        if not self.header.get("zookeepers"):
+            limit_us = self._setting_us("initial.broker.registration.timeout.ms", 60_000)
+            has_timed_out = stop.time_us - start.time_us >= limit_us
+            return "a fault kept it from registering" if was_cut_off and has_timed_out else None
+        if was_cut_off:
+            return "a fault kept it from ZooKeeper during its start"
+        stops = timeline.earlier(start.index, ev.NodeStopped, node=broker)
+        former = next((one for one in stops if one.exit_code is None), None)
+        if former is None:
+            return None
+        # A new leader of the ensemble renews every session, and sessions expire only at its ticks.
+        renewed_us = max(former.time_us, self.state.faults.healthy_since(self._quorum))
+        is_held = start.time_us < renewed_us + 2 * self._setting_us("zookeeper.session.timeout.ms", 18_000)
+        return "the ZooKeeper session of its former process could still hold its id" if is_held else None
+
+    def _setting_us(self, name: str, default_ms: int) -> int:
+        return int((self.header.get("properties") or {}).get(name, default_ms)) * 1_000
+
+
+def _exit_words(code: int) -> str:
+    return f"on signal {-code}" if code < 0 else f"with code {code}"
+
+
+def log_words(stop: ev.NodeStopped) -> str:
+    """Return a sentence with the end of the server's log, after a space; nothing if that was not recorded."""
+    return f" Its log (logs/{stop.node}.log) ends with: {' | '.join(stop.log_tail)}" if stop.log_tail else ""

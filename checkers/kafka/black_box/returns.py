@@ -1,0 +1,122 @@
+"""Checks that every server of a real Kafka cluster is back after the faults.
+
+*ServerEventuallyReturns.* Example: broker 3 is stopped for an upgrade, and dies while it starts. The other two serve
+all clients.
+
+*ServerEventuallyReturns*, *IsrEventuallyConverges.* The run waits for the whole recovery period. If it ends sooner
+while a server is missing, the verdict is UNKNOWN. Only the workload's lasting topics and Kafka's own are polled.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.black_box.exits import log_words
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.checkers.kafka.recovery.liveness import ISR
+from fencepost.checkers.kafka.run.gaps import is_recovery_checked
+from fencepost.checkers.state.event_index import NOW, EventIndex
+from fencepost.checkers.state.metadata_view import topic_of
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import INFO, OK, Event
+
+RETURNS = timed_rule("ServerEventuallyReturns", "After the faults, every server runs, and every broker answers.")
+
+#: A healthy broker on a busy machine can miss the polls of this long.
+_MISSED_POLLS_US = 5_000_000
+
+
+class Absence(NamedTuple):
+    """A server that is not back.
+
+    words: what it lacks, after its name.
+    shown_by: the last event that shows it.
+    """
+
+    rule: Rule
+    node: int
+    words: str
+    shown_by: Event
+
+
+class Returns(BaseChecker):
+    """Compares the last polls of the brokers with the list of brokers."""
+
+    name = "returns"
+    rules = (RETURNS, ISR)
+    targets = (Target.REAL_KAFKA,)
+    consumes = frozenset({ev.Heal.F, ev.BrokerPolled.F, ev.LeaderSeen.F})  # through the timeline
+
+    def finish(self) -> Result:
+        timeline, heal, end = self.state.timeline, self.state.faults.heal, self.state.faults.end
+        if heal is None or end is None:
+            return self.not_applicable()
+        is_polled = ev.BrokerPolled.F in self.header.get("observations", ())
+        polled = self.header.get("brokers", ()) if is_polled else ()
+        due_us = heal.time_us + heal.quiet_us
+        last_poll = timeline.last(NOW, ev.BrokerPolled) or heal
+        observed_us = last_poll.time_us + _MISSED_POLLS_US if is_polled else end.time_us
+        for absence in absences(timeline, heal, polled, _MISSED_POLLS_US):
+            words = (
+                f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} server {absence.node} "
+                f"{absence.words}"
+            )
+            if min(end.time_us, observed_us) < due_us or not is_recovery_checked(self.header):
+                self.gap(f"{words}. The run does not show whether it recovers by {seconds(due_us)}")
+                continue
+            stop = timeline.last(NOW, ev.NodeStopped, node=absence.node)
+            log = "" if stop is None else log_words(stop)
+            self.report(absence.rule, f"{words}.{log}", absence.shown_by, (heal.index,), node=absence.node)
+        return super().finish()
+
+
+def absences(events: EventIndex, heal: ev.Heal, polled: Sequence[int], patience_us: int = 0) -> list[Absence]:
+    """Return the first thing that each server lacks after the last event, unless a permanent fault has removed it.
+
+    polled: the brokers that must have answered a poll since the heal.
+    patience_us: for how long a broker may have missed its last polls.
+    """
+    found: dict[int, Absence] = {}
+    for absence in (*_stopped(events), *_silent(events, heal, polled, patience_us), *_out_of_sync(events, heal)):
+        if absence.node not in heal.outside:
+            found.setdefault(absence.node, absence)
+    return list(found.values())
+
+
+def _stopped(events: EventIndex) -> Iterator[Absence]:
+    for stop in events.all(ev.NodeStopped):
+        if events.following(stop, ev.NodeStarted) is None:
+            yield Absence(RETURNS, stop.node, f"had been down since {seconds(stop.time_us)}", stop)
+
+
+def _silent(events: EventIndex, heal: ev.Heal, brokers: Sequence[int], patience_us: int) -> Iterator[Absence]:
+    for broker in brokers:
+        polls = events.all(ev.BrokerPolled, node=broker)
+        answer = next((poll for poll in reversed(polls) if poll.error is None), None)
+        if answer is None:
+            yield Absence(RETURNS, broker, "had never answered", polls[-1] if polls else heal)
+        elif answer.index < heal.index or polls[-1].time_us - answer.time_us > patience_us:
+            yield Absence(RETURNS, broker, f"had not answered since {seconds(answer.time_us)}", polls[-1])
+
+
+def _out_of_sync(events: EventIndex, heal: ev.Heal) -> Iterator[Absence]:
+    for seen in _last_states(events):
+        if seen.node in heal.outside:
+            continue
+        for replica in sorted({*seen.replicas} - {*seen.isr}):
+            words = f"had not rejoined the ISR of {seen.key} (ISR {list(seen.isr)}, replicas {list(seen.replicas)})"
+            yield Absence(ISR, replica, words, seen)
+
+
+def _last_states(events: EventIndex) -> Iterator[ev.LeaderSeen]:
+    """Yield the newest report of each partition whose topic still exists. Other brokers can lag behind its leader."""
+    reports: dict[tuple[str, str | None], list[ev.LeaderSeen]] = {}
+    for seen in events.all(ev.LeaderSeen):
+        reports.setdefault((seen.key, seen.topic_id), []).append(seen)
+    for (key, _), own in reports.items():
+        deletions = events.later(own[0].index, ev.DeleteTopic, key=topic_of(key))
+        if not any(deletion.type in (OK, INFO) for deletion in deletions):
+            yield max(own, key=lambda seen: (seen.leader_epoch, seen.told_by == seen.node, seen.index))

@@ -1,0 +1,143 @@
+"""Real servers stay up, return after the faults, and do not stall unnoticed."""
+
+import pytest
+from checked_history import result_of
+from written_history import WrittenHistory
+
+from fencepost.checkers.kafka.black_box.exits import Exits
+from fencepost.checkers.kafka.black_box.returns import Returns
+from fencepost.checkers.kafka.black_box.stalls import Stalls
+from fencepost.harness.terminal.notes import checker_notes
+
+S = 1_000_000
+KEY = "orders-0"
+
+
+class Servers(WrittenHistory):
+    """Voters 1 to 3 and brokers 11 to 13, which have started."""
+
+    def __init__(self, **header):
+        super().__init__(target="kafka", observations=["broker-polled"], **header)
+        for node in (1, 2, 3, 11, 12, 13):
+            self.start(node)
+        self.reports([11, 12, 13])
+
+    def reports(self, isr, told_by=11, epoch=0):
+        value = {"topic_id": "t", "isr": isr, "replicas": [11, 12, 13], "told_by": told_by}
+        self.observe("leader-seen", 11, value, KEY, leader_epoch=epoch)
+
+    def hits(self, kind, node, duration_s=2):
+        self.fault(kind, {"fault": 0, "nodes": [node], "duration_us": duration_s * S})
+
+    def exits(self, at_s, **fields):
+        self.observe("node-stopped", 11, {"how": "shutdown", **fields}, at_us=at_s * S)
+
+    def polls(self, at_s, silent=()):
+        for broker in (11, 12, 13):
+            self.observe("broker-polled", broker, {}, error="TIMED_OUT" if broker in silent else None, at_us=at_s * S)
+
+    def heals(self, **fields):
+        self.fault("heal", {"quiet_us": 20 * S, **fields}, at_us=10 * S)
+
+    def checked_by(self, checker):
+        self.fault("quiet-end", {"nodes": {}})
+        return result_of(self.header, self.recorder.events, checker)
+
+
+@pytest.mark.parametrize(
+    ("kind", "node", "at_s", "code", "is_explained"),
+    [
+        ("shutdown", 11, 1, None, True),
+        ("shutdown", 12, 1, None, False),
+        ("pause", 11, 1, 1, False),
+        ("rolling-restart", 11, 1, 0, False),
+        ("io-error", 11, 3, 1, True),
+        ("io-error", 11, 90, 1, False),
+        ("full-disk", 12, 1, 1, False),
+        ("wiped-disk", 1, 1, 1, False),
+    ],
+)
+def test_only_a_fault_that_can_stop_this_server_explains_its_exit(kind, node, at_s, code, is_explained):
+    history = Servers()
+    history.hits(kind, node)
+    history.exits(at_s, exit_code=code)
+    assert history.checked_by(Exits).counts == ({} if is_explained else {"NoUnexplainedExit": 1})
+
+
+def test_an_exit_is_shown_with_the_end_of_the_log():
+    history = Servers()
+    history.exits(1, exit_code=-6, log_tail=["one", "two"])
+    (violation,) = history.checked_by(Exits).violations
+    assert "on signal 6" in violation.message
+    assert violation.message.endswith("ends with: one | two.")
+
+
+@pytest.mark.parametrize(
+    ("zookeepers", "start_s", "exit_s", "is_cut_off", "is_explained"),
+    [
+        ([1, 2, 3], 2, 5, False, True),
+        ([1, 2, 3], 50, 55, False, False),
+        ([1, 2, 3], 50, 55, True, True),
+        ([], 2, 5, True, False),
+        ([], 2, 65, True, True),
+        ([], 2, 65, False, False),
+    ],
+)
+def test_a_start_may_fail_while_the_broker_cannot_register(zookeepers, start_s, exit_s, is_cut_off, is_explained):
+    history = Servers(zookeepers=zookeepers)
+    history.observe("node-stopped", 11, {"how": "kill"})
+    history.observe("node-started", 11, at_us=start_s * S)
+    if is_cut_off:
+        history.hits("isolate", 11, 70)
+    history.exits(exit_s, exit_code=1)
+    result = history.checked_by(Exits)
+    assert (bool(result.notes), not result.violations) == (is_explained, is_explained)
+
+
+@pytest.mark.parametrize(
+    ("silent", "isr", "rule"),
+    [([13], [11, 12, 13], "ServerEventuallyReturns"), ([], [11, 12], "IsrEventuallyConverges")],
+)
+@pytest.mark.parametrize(
+    ("end_s", "outside", "verdict"), [(31, [], "invalid"), (20, [], "unknown"), (31, [13], "valid")]
+)
+def test_every_broker_answers_and_rejoins(silent, isr, rule, end_s, outside, verdict):
+    history = Servers()
+    history.heals(outside=outside)
+    history.polls(11)
+    history.reports(isr)
+    history.polls(end_s, silent)
+    result = history.checked_by(Returns)
+    assert result.verdict == verdict
+    assert {(one.rule, one.node) for one in result.violations} <= {(rule, 13)}
+
+
+def test_one_missed_poll_and_a_stale_report_are_no_absence():
+    history = Servers()
+    history.heals()
+    history.reports([11], told_by=12)
+    history.polls(30)
+    history.polls(31, silent=[13])
+    assert history.checked_by(Returns).verdict == "valid"
+
+
+def test_brokers_that_nobody_polled_are_not_blamed():
+    history = Servers()
+    history.heals()
+    history.now_us = 40 * S
+    assert history.checked_by(Returns).verdict == "unknown"
+
+
+@pytest.mark.parametrize(("length_s", "has_fault", "stalls"), [(15, False, 3), (5, False, 0), (15, True, 0)])
+def test_a_stall_without_a_fault_is_reported(length_s, has_fault, stalls):
+    history, write = Servers(), {"records": ["a"], "acks": -1}
+    history.client("invoke", "subscribe", "g", {"topics": ["orders"]})
+    history.client("ok", "produce", KEY, {**write, "base_offset": 0})
+    if has_fault:
+        history.hits("pause", 13)
+    for at_s in (1, 1 + length_s):
+        history.polls(at_s, silent=[13])
+        history.client("ok", "poll", None, {"group": "g", "records": {}})
+        history.client("info", "produce", KEY, write, error="TIMED_OUT")
+    result = history.checked_by(Stalls)
+    assert len(checker_notes("valid", [(result.checker, result.notes)])) == stalls
