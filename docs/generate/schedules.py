@@ -65,6 +65,7 @@ lists them all. The fault is injected right after a node reaches the point, befo
 - `delay_us`: inject the fault this much later.
 - `by`: count only occurrences on the node that the named fault hit.
 - `on`: count only on nodes that fit this target.
+- `peers`: count only if the other end of the request or message has one of these node ids.
 - `after`: count only once the named fault has begun.
 
 The general points are:

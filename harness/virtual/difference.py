@@ -12,7 +12,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.runs.output_lines import MOST_LINES, Line, read_lines
 from fencepost.harness.runs.replay import first_difference, stored_results
 from fencepost.harness.wire.recording import Input, Kind, read_recording
-from fencepost.histories.durations import seconds
+from fencepost.histories.durations import duration, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, RECORDING, run_file
@@ -74,7 +74,12 @@ def _in_inputs(before: Sequence[Input], now: Sequence[Input]) -> Iterator[tuple[
             instance, broker = _ends(before, one.connection)
             yield one.time_us, f"instance {instance} first sent broker {broker} {first}, and then {then}"
         elif any(each is not None and each.kind in _VERBS for each in (one, other)):
-            yield _earliest_us(one, other), f"first {_act(before, one)}, and then {_act(now, other)}"
+            first, then = _act(before, one), _act(now, other)
+            if first == then and one is not None and other is not None:
+                later_us = other.time_us - one.time_us
+                when = f"{duration(abs(later_us))} {'later' if later_us > 0 else 'earlier'}"
+                then = f"it did so {when if later_us else 'on another connection'}"
+            yield _earliest_us(one, other), f"first {first}, and then {then}"
 
 
 def _ends(inputs: Sequence[Input], connection: int) -> list[int]:

@@ -173,6 +173,8 @@ class WireExecution(Execution):
                 self.recorder.observe(
                     self.cluster.now_us, f, None, key, {"instance": one.connection, **value}, None, None
                 )
+        elif one.kind == Kind.EXITED:
+            self._host(one.connection, self.cluster.brokers[0]).report_exit()
         elif one.kind == Kind.FAULTS:
             self._add_faults(self._checked(json.loads(one.data)))
         elif one.kind == Kind.END_FAULTS:

@@ -24,6 +24,7 @@ from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.kernel.connection import Connection
+from fencepost.nemesis.core.events import EXITED
 
 #: What a client may send before it has logged in.
 LOGIN_REQUESTS = frozenset({"api_versions", "sasl_handshake", "sasl_authenticate"})
@@ -40,6 +41,11 @@ class ApplicationHost(ClientNode):
 
     def shut_down(self) -> None:
         """Keep the connections: the application gets SIGTERM, and needs them to end cleanly."""
+
+    def report_exit(self) -> None:
+        """Tell the nemesis that the application has ended after SIGTERM."""
+        if self.scheduler.probes is not None:
+            self.scheduler.probes.reached(EXITED, self.node_id, self.node_id, None)
 
     def on_stop(self, how: str) -> None:
         super().on_stop(how)

@@ -53,6 +53,8 @@ class Kind(IntEnum):
     REPORTS = 9
     #: A connection has a principal without SASL: [principal, whether it needs no login].
     IDENTITY = 10
+    #: The process of an instance has ended after SIGTERM. `connection` is the instance.
+    EXITED = 11
 
 
 _JSON_TYPES: dict[Kind, Any] = {

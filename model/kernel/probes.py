@@ -43,7 +43,7 @@ class Probes:
         """Report an observation that the node has recorded."""
         self._hook(self.observations[name], node_id, None, None)
 
-    def reached(self, point: str, node_id: int, peer: int, socket: Socket) -> None:
+    def reached(self, point: str, node_id: int, peer: int, socket: Socket | None) -> None:
         """Report a point that a higher layer defines."""
         if point in self._points:
             self._hook(point, node_id, peer, socket)

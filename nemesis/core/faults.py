@@ -16,7 +16,7 @@ from fencepost.nemesis.core.fields import AT, FIELDS, FaultError
 from fencepost.nemesis.core.spellings import TRIGGER_FIELDS, stored_form
 from fencepost.nemesis.core.targets import check_target
 
-_TRIGGER = ("point", "count", "from_us", "delay_us", "by", "after", "on")
+_TRIGGER = ("point", "count", "from_us", "delay_us", "by", "after", "on", "peers")
 #: The default of an argument for which "not given" differs from every value.
 NOT_GIVEN: Any = None
 
@@ -30,6 +30,7 @@ class Trigger:
     is_generated: a Hypothesis strategy chose this trigger, so the test does not fail if it never fires.
     after: count only once the fault with this name was injected or skipped.
     on: count only on nodes that fit this target.
+    peers: count only if the other end of the request or message is one of these nodes.
     """
 
     point: str
@@ -40,13 +41,14 @@ class Trigger:
     is_generated: bool = field(default=False, compare=False, repr=False)
     after: str | None = None
     on: Mapping[str, Any] | None = field(default=None, hash=False)
+    peers: tuple[int, ...] | None = None
 
     def __repr__(self) -> str:
-        """Return the constructor call, without `after` and `on` if they are not set."""
+        """Return the constructor call, without `after`, `on` and `peers` if they are not set."""
         given = [
             f"{name}={getattr(self, name)!r}"
             for name in _TRIGGER
-            if name not in ("after", "on") or getattr(self, name) is not None
+            if name not in ("after", "on", "peers") or getattr(self, name) is not None
         ]
         return f"Trigger({', '.join(given)})"
 
@@ -61,6 +63,8 @@ class Trigger:
             data["after"] = self.after
         if self.on is not None:
             data["on"] = dict(self.on)
+        if self.peers is not None:
+            data["peers"] = list(self.peers)
         return data
 
 
@@ -237,6 +241,9 @@ def trigger_from_data(data: Any, where: str, field_name: str = "at_point") -> Tr
         raise FaultError(f"{inside}: on: {wrong}")
     if on is not None and on["role"] in ("here", "peer"):
         raise FaultError(f"{inside}: on: {on['role']} is not known before the point is reached; use another target")
+    peers = data.get("peers")
+    if peers is not None and not (isinstance(peers, list) and peers and all(type(one) is int for one in peers)):
+        raise FaultError(f"{inside}: peers must be a list of node ids, such as [1001], not {peers!r:.60}")
     return Trigger(
         data["point"],
         count,
@@ -245,4 +252,5 @@ def trigger_from_data(data: Any, where: str, field_name: str = "at_point") -> Tr
         data.get("by"),
         after=data.get("after"),
         on=on,
+        peers=None if peers is None else tuple(peers),
     )

@@ -1,7 +1,7 @@
 """Retention that overtakes a consumer."""
 
 from fencepost.histories.event import OK
-from fencepost.histories.vocabulary import AppCommit, AppFetch
+from fencepost.histories.vocabulary import AppCommit, AppFetch, OffsetCommitAccepted
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 
@@ -10,6 +10,7 @@ class Retention(Kind):
     """Deletes the older half of the records that an application has yet to commit, in each partition that it reads.
 
     Its next fetch from a committed offset gets OFFSET_OUT_OF_RANGE. The newer half is still there to be read.
+    With `topic`, it leaves the other topics alone.
 
     Stands for: `retention.ms` or `retention.bytes` passing a consumer that is slow or down.
     """
@@ -17,6 +18,7 @@ class Retention(Kind):
     name = "retention"
     plane = "administration"
     has_target = False
+    may = ("topic",)
     ignores = ("target",)
     only_if_named = True
     description = "retention deleted records that a consumer had not committed"
@@ -26,10 +28,12 @@ class Retention(Kind):
         for event in cluster.recorder.events:
             if isinstance(event, AppFetch):
                 positions.setdefault(event.key, event.offset)
-            elif isinstance(event, AppCommit) and event.type == OK:
+            elif isinstance(event, OffsetCommitAccepted) or (isinstance(event, AppCommit) and event.type == OK):
                 positions |= event.offsets
         starts = {}
         for partition, position in sorted(positions.items()):
+            if injection.fault.topic not in (None, partition.rpartition("-")[0]):
+                continue
             if (start := cluster.expire_records(partition, position)) is not None:
                 starts[partition] = start
         if starts:

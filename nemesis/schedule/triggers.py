@@ -96,16 +96,17 @@ class Triggers:
     def _reach(self, key: str, occurrence: Occurrence) -> None:
         waiting = self._waiting.get(key, [])
         for wait in list(waiting):
-            if self._counts(wait.trigger, occurrence.node):
+            if self._counts(wait.trigger, occurrence.node, occurrence.peer):
                 wait.seen += 1
                 if wait.seen >= wait.trigger.count:
                     waiting.remove(wait)
                     # Do not call it directly: the point is in the middle of a handler, which must finish first.
                     self._cluster.schedule(wait.trigger.delay_us, wait.on_fire, wait.index, occurrence)
 
-    def _counts(self, trigger: Trigger, node: int | None) -> bool:
+    def _counts(self, trigger: Trigger, node: int | None, peer: int | None) -> bool:
         return (
             self._cluster.now_us >= trigger.from_us
+            and (trigger.peers is None or peer in trigger.peers)
             and (trigger.by is None or self._bindings.named.get(trigger.by) == node)
             and (trigger.on is None or node in candidates(trigger.on, self._cluster, self._bindings))
         )

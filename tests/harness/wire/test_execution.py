@@ -159,7 +159,20 @@ def test_every_point_of_an_application_is_reached() -> None:
     peer.cluster.execution.inject(faults)
     for peer.name in ("consumer_protocol", "transactions_of_version_1"):
         EXCHANGES[peer.name](peer)
+    execution = peer.cluster.execution
+    execution.take(Kind.EXITED)
+    execution.run_until(execution.cluster.now_us + 1)
     assert len(peer.cluster.events("slow-node")) == len(APPLICATION_POINTS)
+
+
+def test_a_trigger_counts_only_the_requests_of_its_peers() -> None:
+    peer = SimulatedPeer("consumer_protocol")
+    host = peer.cluster.execution.hosts[0].node_id
+    slow = {"kind": "slow-node", "target": "here", "duration": "1ms", "delay": "1ms"}
+    triggers = [{"point": "application:assigned", "peers": peers} for peers in ([host + 1], [host + 1, host])]
+    peer.cluster.execution.inject([slow | {"at_point": trigger} for trigger in triggers])
+    EXCHANGES[peer.name](peer)
+    assert [event.fault for event in peer.cluster.events("slow-node")] == [1]
 
 
 @pytest.mark.parametrize(
