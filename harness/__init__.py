@@ -1,1 +1,4 @@
-"""Workloads, runs, campaigns, replay, reports and the command line."""
+"""Workloads, runs, campaigns, replay, reports and the command line.
+
+pytest imports it before the plugin can opt out: PYTEST_DONT_REWRITE
+"""

@@ -4,6 +4,7 @@ import ast
 import inspect
 import re
 from collections.abc import Iterator
+from dataclasses import is_dataclass
 from functools import cache
 from importlib import import_module
 from typing import Any
@@ -33,7 +34,7 @@ def render() -> str:
     parts = []
     for name in _MODULES:
         module = import_module(name)
-        parts += [f"## Module {name}", from_docstring(module.__doc__)]
+        parts += [f"## Module {name}", from_docstring(module.__doc__.replace("PYTEST_DONT_REWRITE\n", ""))]
         seen: dict[int, str] = {}
         for public in sorted(module.__all__, key=str.lower):
             value = getattr(module, public)
@@ -95,7 +96,7 @@ def _types(value: Any) -> dict[str, str]:
         found = {one.arg: one.annotation for one in ast.walk(node.args) if isinstance(one, ast.arg)}
         # A composite strategy is annotated with what it draws, not with what it returns.
         found["return"] = None if "draw" in found or node.name == "__init__" else node.returns
-    elif any(getattr(child, "name", "") == "__init__" for child in node.body):
+    elif not is_dataclass(value) and getattr(value.__init__, "__module__", "").startswith("fencepost."):
         return _types(value.__init__)
     else:
         found = {one.target.id: one.annotation for one in node.body if isinstance(one, ast.AnnAssign)}

@@ -3,9 +3,11 @@
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    import pytest
+
     from fencepost.checkers.core.decision import Evidence
 
 
@@ -46,6 +48,35 @@ class UnreadRuns:
         return [self.words.pop(run) for run in list(self.words) if run not in self.shared]
 
 
+@dataclass(slots=True, eq=False)
+class OpenedCluster:
+    """A cluster that the plugin checks when the test or the fixture that made it has ended.
+
+    why_failed: checks it unless its verdict was read, and returns the message of a failure.
+    is_running: whether clients can still connect; None for a state machine.
+    test: the id of the test during which it was made.
+    fixture: the name of the fixture that made it, if several tests can get that.
+    is_held: that fixture has not ended.
+    is_excused: its test has failed or was skipped.
+    """
+
+    why_failed: Callable[[], str | None]
+    is_running: Callable[[], bool] | None = None
+    test: str = ""
+    fixture: str | None = None
+    is_held: bool = False
+    is_excused: bool = False
+
+    @property
+    def is_live(self) -> bool:
+        """Whether it serves real clients."""
+        return self.is_running is not None
+
+    def release(self) -> None:
+        """Note that its fixture has ended."""
+        self.is_held = False
+
+
 @dataclass(slots=True)
 class PytestContext:
     """The plugin's options and the running test.
@@ -55,7 +86,11 @@ class PytestContext:
     width: the terminal's columns that a failure message may use; None without a terminal.
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
     notes: those that all runs of these examples have had; None before the first run.
-    virtual_cluster: the arguments of the running test's markers of that name.
+    item: the running test.
+    users: by marker, what has read it during the test, other than a fixture.
+    clusters: those that have yet to be checked.
+    on_live: is called when the test opens a cluster for real clients.
+    after_test: each is called after the teardown of the test's fixtures, the last first.
     """
 
     seed: int | None = None
@@ -65,8 +100,20 @@ class PytestContext:
     width: int | None = None
     examples: "dict[Hashable, Evidence] | None" = None
     notes: list[str] | None = None
-    virtual_cluster: dict[str, Any] = field(default_factory=dict)
+    item: "pytest.Item | None" = None
+    users: dict[str, str] = field(default_factory=dict)
+    clusters: list[OpenedCluster] = field(default_factory=list)
+    on_live: Callable[[], None] | None = None
+    after_test: list[Callable[[], None]] = field(default_factory=list)
     unread: UnreadRuns = field(default_factory=UnreadRuns)
+
+    def watch(self, cluster: OpenedCluster) -> None:
+        """Have the plugin check a cluster, if it is loaded."""
+        if self.unread.is_watched:
+            cluster.test = self.test
+            self.clusters.append(cluster)
+        if cluster.is_live and self.on_live is not None:
+            self.on_live()
 
 
 context = PytestContext()

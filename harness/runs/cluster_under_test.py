@@ -1,6 +1,8 @@
 """Describe the cluster under test: its release, its nodes, and the settings that affect data loss.
 
 For a cluster from the user's files, each setting is listed with its source. A default cluster takes one line.
+
+Its name looks like that of a test: PYTEST_DONT_REWRITE
 """
 
 from collections.abc import Iterable

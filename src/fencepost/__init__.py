@@ -20,6 +20,7 @@ Check a history of any system::
     print(check_history("history.edn", "cas-register").verdict)
 
 Names are imported when they are first used.
+PYTEST_DONT_REWRITE
 """
 
 from typing import TYPE_CHECKING, Any

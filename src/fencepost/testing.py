@@ -11,7 +11,7 @@
 own Kafka clients, `LiveCluster`.
 """
 
-from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.property.cluster.live import LiveCluster
 from fencepost.harness.property.context import FencepostWarning
 from fencepost.harness.property.systems.exercise import exercise
 from fencepost.harness.property.systems.interleaving import Interleaving, pause

@@ -5,6 +5,7 @@ import subprocess
 import sys
 import tomllib
 from pathlib import Path
+from xml.etree import ElementTree
 
 from locations import ROOT
 
@@ -62,3 +63,21 @@ def _installed(folder: Path) -> Path:
     lines = [f"{name} = {module}" for name, module in points.items()]
     (metadata / "entry_points.txt").write_text("\n".join(["[pytest11]", *lines, ""]))
     return site
+
+
+def failures(folder: Path, source: str, *arguments: str) -> dict[str, str]:
+    """Run pytest. Return for each test, as `Class.name`, the text of its failures and errors; empty if it has none."""
+    done = run_pytest(folder, source, "--junitxml=report.xml", "--tb=short", *arguments)
+    assert done.returncode in (0, 1), done.stdout + done.stderr
+    found: dict[str, str] = {}
+    for case in ElementTree.parse(folder / "report.xml").iter("testcase"):
+        name = ".".join([*case.attrib["classname"].split(".")[1:], case.attrib["name"]])
+        found[name] = found.get(name, "") + "".join(one.text or "" for one in case if one.tag in ("failure", "error"))
+    return found
+
+
+def assert_only_these_fail(found: dict[str, str], expected: dict[str, str]) -> None:
+    """expected: by test, a part of its message."""
+    unexpected = [f"{name}: {text}" for name, text in found.items() if text and name not in expected]
+    missing = [f"{name}: {found.get(name)}" for name, words in expected.items() if words not in found.get(name, "")]
+    assert not unexpected + missing, "\n\n".join(unexpected + missing)

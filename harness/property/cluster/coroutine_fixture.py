@@ -122,8 +122,10 @@ class CoroutineRun:
 class CoroutineCluster:
     """Each run has a new cluster, with the arguments of the test's marker `virtual_cluster`."""
 
-    #: How often `run` has been called, in all tests.
-    calls = 0
+    def __init__(self, options: Mapping[str, Any]) -> None:
+        self._options = options
+        #: How often `run` has been called, in all tests.
+        self.calls = 0
 
     def __repr__(self) -> str:
         return "virtual_cluster"
@@ -149,7 +151,7 @@ class CoroutineCluster:
         self.calls += 1
         if not (callable(application) or inspect.isawaitable(application)):
             raise InputError(f"virtual_cluster.run: {application!r:.60} is not a coroutine function")
-        options = dict(context.virtual_cluster)
+        options = dict(self._options)
         if unknown := sorted(options.keys() - inspect.signature(LiveCluster).parameters.keys()):
             raise InputError(f"@pytest.mark.virtual_cluster: it has no argument {unknown[0]}; see LiveCluster")
         own_seed, instances = options.pop("seed", 1), options.pop("instances", 1)
@@ -208,7 +210,7 @@ def _words(plan: Plan, run: Run, time: _TestTime, result: ApplicationResult, not
     """Store and repeat the run if the user will see it, and return its verdict."""
     lines = list(notes)
     if is_shown():
-        directory = store_failed_application(result, plan.cluster.get("records", True))
+        directory = store_failed_application(result, plan.cluster.get("records", True), plan.cluster.get("store"))
         if directory is not None:
             again = plan.run(run, NO_PROGRESS)
             where = difference(Path(directory), again, time.cluster.observed.lines)

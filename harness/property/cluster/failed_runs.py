@@ -44,9 +44,16 @@ def is_shown() -> bool:
     return not currently_in_test_context() or _is_final(current_build_context())
 
 
-def store_failed_application(result: "ApplicationResult", with_records: bool) -> str | None:
-    """Store the run of the current test's coroutine. Return its directory, or None if it cannot be stored."""
-    store = context.store if context.folder == Path.cwd() else context.folder / context.store
+def store_failed_application(
+    result: "ApplicationResult", with_records: bool, own_store: Path | str | None
+) -> str | None:
+    """Store the run of the current test's coroutine. Return its directory, or None if it cannot be stored.
+
+    own_store: that of the test's marker, if it has one.
+    """
+    store = Path(own_store or context.store)
+    if context.folder != Path.cwd():
+        store = context.folder / store
     result.store(store, _name(context.test), with_records, context.test)
     return result.data["run_directory"]  # type: ignore[no-any-return]
 

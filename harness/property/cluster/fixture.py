@@ -248,7 +248,7 @@ class ClusterUnderTest:
         framing = None if spec.workload is None else framed(spec.workload, spec)
         check_written(spec, _test_name())
         if framing is not None:
-            _expect_transactions(spec)
+            expect_transactions(spec)
             spec = replace(spec, workload=framing)
         test = context.test if seed is None else f"{context.test} seed{seed}"
         done = run_for_test(spec, test, isinstance(faults, GeneratedFaults))
@@ -258,14 +258,14 @@ class ClusterUnderTest:
         return done
 
 
-def _expect_transactions(spec: RunSpec) -> None:
+def expect_transactions(spec: RunSpec) -> None:
     """Raise InputError if the marker asks for transactions, and the test's own operations have none.
 
     Under Hypothesis, one example with a transaction is enough.
     """
     if spec.workload_kind != TRANSACTIONS:
         return
-    reason = 'the marker has workload="transactions", but no operation is a txn; add one, or remove the argument'
+    reason = 'the test has workload="transactions", but no operation is a txn; add one, or remove the setting'
     if uses_transactions(spec):
         note_tested(TRANSACTIONS)
     elif not defer(TRANSACTIONS, reason):

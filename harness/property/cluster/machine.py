@@ -23,6 +23,7 @@ rules saw.
 
 import sys
 from collections.abc import Callable, Mapping
+from copy import deepcopy
 from dataclasses import replace
 from typing import Any
 
@@ -32,11 +33,12 @@ from hypothesis.errors import HypothesisException
 from hypothesis.stateful import RuleBasedStateMachine, rule
 
 from fencepost.checkers.suite.conclusion import injected_faults
-from fencepost.harness.property.cluster.fixture import ClusterRun, run_for_test
+from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun, expect_transactions, run_for_test
 from fencepost.harness.property.cluster.given_faults import check_written, read_faults
+from fencepost.harness.property.cluster.machine_settings import settings_of
 from fencepost.harness.property.cluster.marker import OPTIONS, specs_of
-from fencepost.harness.property.context import context
-from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
+from fencepost.harness.property.context import OpenedCluster, context
+from fencepost.harness.property.defaults import BEGIN_US, SHAPE, TOPICS, partition_names
 from fencepost.harness.property.examples import expect, note_tested, warn_of
 from fencepost.harness.property.strategies.faults import fault_at, later, mild_faults
 from fencepost.harness.property.strategies.operations import check_topics, framed_from
@@ -47,7 +49,7 @@ from fencepost.harness.simulation.operations.kinds import KINDS
 from fencepost.harness.simulation.operations.reading import read_written
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.workload import membership
-from fencepost.histories.durations import read_duration
+from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, Event
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.nemesis.core.faults import Fault
@@ -70,15 +72,16 @@ _PRODUCE = KINDS["produce"].fields
 _CLIENTS = _by_machine(lambda machine: st.integers(0, machine.clients - 1))
 _PARTITIONS = _by_machine(lambda machine: st.sampled_from(partition_names(machine.topics)))
 _FAULTS = _by_machine(
-    lambda machine: fault_at(st.just(0), machine.mode, read_duration(DURATION), machine.topics, machine.kinds)
+    lambda machine: fault_at(st.just(0), machine.mode, machine._base.duration_us, machine.topics, machine.kinds)
 )
 
 
 class ClusterMachine(RuleBasedStateMachine):
     """Subclass it, add rules and invariants (see `hypothesis.stateful`), and let pytest collect its `TestCase`.
 
-    mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile: as for the `fencepost`
-    marker.
+    mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile, workload: as for the
+    `fencepost` marker. They override the module's marker; that of a test or a class overrides them.
+    duration: the shortest fault period. By default it ends with the last step.
     seed: the seed of all choices that Hypothesis does not make; `--fencepost-seed` overrides it.
     topics: the topics, each with two partitions. kinds: the kinds of fault to generate; None for all.
 
@@ -97,14 +100,22 @@ class ClusterMachine(RuleBasedStateMachine):
     seed: int = 0
     topics: tuple[str, ...] = TOPICS
     kinds: tuple[str, ...] | None = None
+    _base: RunSpec
 
     def __init__(self) -> None:
         super().__init__()
         #: The exception that was being handled at construction. Any other one in `teardown` comes from a rule.
         self._before = sys.exception()
-        given = {name: getattr(self, name) for name in OPTIONS if name not in ("seeds", "duration", "workload")}
-        seed = self.seed if context.seed is None else context.seed
-        (self._base,) = specs_of({**given, "seeds": (seed,)}, None, type(self).__name__)
+        name, given = type(self).__name__, settings_of(self, ClusterMachine)
+        self._base, *others = specs_of(given, context.seed, name)
+        if others:
+            raise InputError(
+                f"{name}: a state machine is one test, and cannot have {len(others) + 1} seeds; set its seed"
+            )
+        vars(self).update({key: value for key, value in given.items() if hasattr(ClusterMachine, key)})
+        self.seed = self._base.seed
+        self._shortest_us = self._base.duration_us if "duration" in given else _SHORTEST_US
+        self._applied = deepcopy(self._settings())
         check_topics(self.topics)
         self._now_us = BEGIN_US
         self._faults: list[dict[str, Any]] = []
@@ -112,8 +123,16 @@ class ClusterMachine(RuleBasedStateMachine):
         self._execution: Execution | None = None
         #: The cluster is not healed before the last fault has begun.
         self._last_fault_us = 0
-        name = type(self).__name__
         expect(name, f"{name}.teardown() does not call super().teardown(), which checks the run")
+        self._is_checked = False
+        if not currently_in_test_context():
+            context.watch(OpenedCluster(self._why_failed))
+
+    def _settings(self) -> dict[str, Any]:
+        values = {name: getattr(self, name, None) for name in (*OPTIONS, "seed")}
+        return {
+            name: dict(one) if isinstance(one, Mapping) else one for name, one in values.items() if not callable(one)
+        }
 
     # --- steps ----------------------------------------------------------------------------------------------------
 
@@ -227,11 +246,21 @@ class ClusterMachine(RuleBasedStateMachine):
         If a rule or an invariant has already failed, only add the replay command to that error.
         """
         note_tested(type(self).__name__)
-        failure = sys.exception()
+        failure, self._is_checked = sys.exception(), True
         if failure is self._before:
             warn_of(self._final_run().assert_valid().notes)
+            expect_transactions(self._spec(self._heal_us))
         elif isinstance(failure, Exception) and not isinstance(failure, HypothesisException):
             failure.add_note(f"To replay the steps up to this failure: {self._run().replay()[0]}")
+
+    def _why_failed(self) -> str | None:
+        """Check a machine with faults that a test has driven by hand, and has not torn down."""
+        if self._faults and not self._is_checked:
+            try:
+                warn_of(self._run().assert_valid().notes)
+            except ClusterFailure as error:
+                return f"{error}\nCall {type(self).__name__}.teardown() to check it in the test."
+        return None
 
     def _final_run(self) -> ClusterRun:
         """Check the steps. If they inject no fault, add the mildest one of `kinds` that can be injected."""
@@ -250,7 +279,7 @@ class ClusterMachine(RuleBasedStateMachine):
     @property
     def _heal_us(self) -> int:
         last_us = max((fault.get("at_us", 0) for fault in self._faults), default=0)
-        return max(self._now_us, max(last_us, self._last_fault_us) + STEP_US, _SHORTEST_US)
+        return max(self._now_us, max(last_us, self._last_fault_us) + STEP_US, self._shortest_us)
 
     def _run(self) -> ClusterRun:
         spec = self._spec(self._heal_us)
@@ -259,5 +288,11 @@ class ClusterMachine(RuleBasedStateMachine):
         return run_for_test(spec, name, callable(self.inject), by_chance=True)
 
     def _spec(self, heal_us: int) -> RunSpec:
+        for name, value in self._settings().items():
+            if value != self._applied.get(name):
+                raise InputError(
+                    f"{type(self).__name__}: {name} was changed after the cluster was made, and has no effect; "
+                    "set it in the class, or before super().__init__()"
+                )
         spec = replace(self._base, duration_us=heal_us, faults=list(self._faults))
         return replace(spec, workload=framed_from(_CREATED_US, self._operations, self.topics, spec))

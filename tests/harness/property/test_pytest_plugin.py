@@ -86,8 +86,8 @@ def test_unrelated_tests_are_unaffected(tmp_path: Path) -> None:
         "import sys\n\nimport pytest\n\n\n@pytest.fixture\ndef cluster():\n    return 'ours'\n\n\n"
         "def test_ours(cluster):\n    assert cluster == 'ours'\n"
         "    heavy = [name for name in sys.modules if name.startswith(('fencepost.', 'hypothesis.str', 'networkx'))]\n"
-        "    assert set(heavy) <= {'fencepost.harness', 'fencepost.harness.property',"
-        " 'fencepost.harness.property.pytest_plugin', 'fencepost.harness.property.context'}\n"
+        "    assert {name for name in heavy if 'plugin' not in name} =="
+        " {'fencepost.harness', 'fencepost.harness.property', 'fencepost.harness.property.context'}\n"
     )
     done = run_pytest(tmp_path, source, "-q", "-p", "no:hypothesispytest")
     assert done.returncode == 0, done.stdout

@@ -1,0 +1,96 @@
+"""Combines the attributes of a `ClusterMachine` with the markers of its test."""
+
+import difflib
+import inspect
+from collections.abc import Iterable, Iterator
+from types import CodeType
+from typing import Any
+
+import pytest
+
+from fencepost.harness.property.cluster.marker import OPTIONS
+from fencepost.harness.property.context import context
+from fencepost.histories.errors import InputError
+
+#: The attributes that configure a machine.
+SETTINGS = (*OPTIONS, "seed", "topics", "kinds")
+#: A name that is at least this similar to a setting, from 0 to 1, may be a misspelling.
+_SIMILARITY = 0.8
+#: What configures other clusters of Fencepost, and no machine.
+_FOREIGN = ("faults", "schedule", "shape", "strict", "combined", "pipelines", "allow", "server_properties")
+
+
+def settings_of(machine: object, base: type) -> dict[str, Any]:
+    """Return what was set for a machine, by the names of the marker's arguments. Raises InputError.
+
+    base: the class that has the defaults. The machine's own attributes override the module's marker, and the marker of
+    a test or a class overrides them.
+    """
+    name = type(machine).__name__
+    classes = [one for one in reversed(type(machine).__mro__) if one not in base.__mro__]
+    _refuse_unused(classes, name)
+    _refuse_those_of_test_case(name)
+    marks = [] if context.item is None else list(context.item.iter_markers_with_node("fencepost"))[::-1]
+    given = _arguments([mark for node, mark in marks if isinstance(node, pytest.Module)], name)
+    for owner in (*classes, machine):
+        given |= _attributes(machine, vars(owner))
+        own_marks = vars(owner).get("pytestmark", [])
+        given |= _arguments(own_marks if isinstance(own_marks, list) else [own_marks], name)
+    context.users["fencepost"] = name
+    return given | _arguments([mark for node, mark in marks if not isinstance(node, pytest.Module)], name)
+
+
+def _attributes(machine: object, names: Iterable[str]) -> dict[str, Any]:
+    """A rule may have the name of a setting."""
+    values = {name: getattr(machine, name) for name in names if name in OPTIONS or name == "seed"}
+    given = {name: value for name, value in values.items() if not callable(value)}
+    if "seed" in given:
+        if "seeds" in given:
+            raise InputError(f"{type(machine).__name__}: it has both seed and seeds; remove seeds")
+        given["seeds"] = (given.pop("seed"),)
+    return given
+
+
+def _arguments(marks: Iterable[pytest.Mark], machine: str) -> dict[str, Any]:
+    given: dict[str, Any] = {}
+    for mark in marks:
+        if mark.name in ("live_cluster", "virtual_cluster"):
+            raise InputError(f"@pytest.mark.{mark.name} has no effect on {machine}; use @pytest.mark.fencepost")
+        if mark.name == "fencepost":
+            if mark.args:
+                raise InputError(f"{machine}: @pytest.mark.fencepost takes arguments by name only, such as mode='zk'")
+            given |= mark.kwargs
+    return given
+
+
+def _refuse_those_of_test_case(machine: str) -> None:
+    """Hypothesis takes its own settings from the `TestCase`, which invites ours there."""
+    if context.test.endswith("::runTest"):
+        for name in SETTINGS:
+            if hasattr(getattr(context.item, "cls", None), name):
+                raise InputError(f"{machine}: {name} has no effect on its TestCase; set {machine}.{name}")
+
+
+def _refuse_unused(classes: list[type], machine: str) -> None:
+    """Refuse an attribute that looks like a setting, unless the machine's own code uses it."""
+    members = {name: value for one in classes for name, value in vars(one).items()}
+    for name, value in members.items():
+        if name in SETTINGS or name.startswith("_") or not isinstance(value, str | int | float | tuple | list | dict):
+            continue
+        near = difflib.get_close_matches(name, SETTINGS, n=1, cutoff=_SIMILARITY)
+        if (near or name in _FOREIGN) and not any(name in _names_in(one) for one in classes):
+            advice = f"did you mean {near[0]}?" if near else f"the settings are {', '.join(SETTINGS)}."
+            raise InputError(f"{machine}: {name} is not a setting; {advice} If it is your own, call it _{name}")
+
+
+def _names_in(member: Any) -> Iterator[str]:
+    """Yield the attributes and globals that a class, a method or its code uses."""
+    if isinstance(member, CodeType):
+        yield from member.co_names
+        inner = list(member.co_consts)
+    elif inspect.isclass(member):
+        inner = [one for one in vars(member).values() if not inspect.isclass(one)]
+    else:
+        inner = [getattr(member, name) for name in ("__code__", "__wrapped__", "fget") if name in dir(member)]
+    for one in inner:
+        yield from _names_in(one)

@@ -1,0 +1,207 @@
+"""The fixtures `cluster`, `live_cluster` and `virtual_cluster`.
+
+`cluster` and `virtual_cluster` keep no state between runs. So they have the widest scope, and any fixture or Hypothesis
+test can take them. They end early, with the fixtures that have used them, if a test has other settings.
+"""
+
+import warnings
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from fencepost.harness.property.context import FencepostWarning, context
+from fencepost.harness.property.plugin import settings
+
+if TYPE_CHECKING:
+    from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
+    from fencepost.harness.property.cluster.fixture import ClusterUnderTest
+    from fencepost.harness.property.cluster.live import LiveCluster
+    from fencepost.harness.simulation.spec import RunSpec
+
+#: The fixture by which tests are parametrised with seeds.
+_SPEC = "fencepost_spec"
+#: The cluster of a test's `live_cluster`.
+LIVE = pytest.StashKey["LiveCluster"]()
+
+
+@dataclass(frozen=True, slots=True)
+class _Seed:
+    """The seed of one test, and all that its function's markers ask for."""
+
+    own: int
+    planned: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class _Instance:
+    """A fixture of ours that is set up, and the `_origin` of its settings."""
+
+    definition: "pytest.FixtureDef[Any]"
+    request: Any
+    origin: list[Any]
+
+
+#: By marker.
+_instances: dict[str, _Instance] = {}
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Parametrise a test that uses `cluster` by seed. Report an invalid marker without a traceback."""
+    if "fencepost" not in settings.requested(metafunc.definition, metafunc._arg2fixturedefs):
+        return
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", FencepostWarning)  # the fixture warns
+        seeds = tuple(spec.seed for spec in _specs(metafunc.definition))
+    if _SPEC not in metafunc.fixturenames:
+        metafunc.fixturenames.append(_SPEC)
+    cases, ids = [_Seed(seed, seeds) for seed in seeds], [f"seed{seed}" for seed in seeds]
+    metafunc.parametrize(_SPEC, cases, ids=ids, indirect=True, scope="class")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]", request: Any) -> Generator[None, object, object]:
+    """Note the settings of our fixtures, and which others get them by name, because pytest does not."""
+    marker = settings.marker_of(fixturedef)
+    if marker is not None and fixturedef.argname == settings.PREFIX + settings.FIXTURES[marker]:
+        _instances[marker] = _Instance(fixturedef, request, _origin(_running(), marker))
+        fixturedef.addfinalizer(partial(_instances.pop, marker, None))
+    earlier = in_use(request)
+    value = yield
+    for name in in_use(request):
+        if name not in earlier:
+            _instances[name].definition.addfinalizer(partial(fixturedef.finish, request))
+    return value
+
+
+def in_use(request: object) -> list[str]:
+    """Return the markers of our fixtures that the test of this request has got so far."""
+    active = getattr(request, "_fixture_defs", {}).values()
+    return [marker for marker, instance in _instances.items() if instance.definition in active]
+
+
+def may_request_by_name(item: pytest.Item) -> bool:
+    """Return whether the test or one of its fixtures can call `getfixturevalue`."""
+    return not isinstance(item, pytest.Function) or "request" in item.fixturenames
+
+
+def is_outdated(item: pytest.Item, marker: str) -> bool:
+    """Return whether the fixture of this marker was set up with other settings than the test has."""
+    return marker in _instances and _instances[marker].origin != _origin(item, marker)
+
+
+def end_outdated(item: pytest.Item) -> None:
+    """Tear down those that the test may use, and that have the settings of an earlier test."""
+    usable = list(_instances) if may_request_by_name(item) else settings.requested(item)
+    for marker in usable:
+        if is_outdated(item, marker):
+            instance = _instances[marker]
+            instance.definition.finish(instance.request)
+
+
+def _origin(item: pytest.Item, marker: str) -> list[Any]:
+    seed = settings.parameters(item).get(_SPEC) if marker == "fencepost" else None
+    return [seed, *settings.sources(item, marker)]
+
+
+@pytest.fixture(scope="session")
+def cluster(fencepost_cluster: "ClusterUnderTest") -> "ClusterUnderTest":
+    """A simulated Kafka cluster: `cluster.run(faults=..., workload=...).assert_valid()`."""
+    return fencepost_cluster
+
+
+@pytest.fixture
+def live_cluster(fencepost_live_cluster: "LiveCluster") -> "LiveCluster":
+    """A running cluster for real Kafka clients, with `start(...)`, `inject(...)` and `assert_valid()`."""
+    return fencepost_live_cluster
+
+
+@pytest.fixture(scope="session")
+def virtual_cluster(fencepost_virtual_cluster: "CoroutineCluster") -> "CoroutineCluster":
+    """Runs your coroutine inside the simulation: `virtual_cluster.run(application, faults)`."""
+    return fencepost_virtual_cluster
+
+
+@pytest.fixture(scope="class")
+def fencepost_spec(fencepost_cluster: "ClusterUnderTest") -> "RunSpec":
+    """The spec of the test's cluster."""
+    return fencepost_cluster.spec
+
+
+@pytest.fixture(scope="session")
+def fencepost_cluster() -> "ClusterUnderTest":
+    """Fencepost's `cluster`, for a project that has its own fixture of that name."""
+    from fencepost.harness.property.cluster.fixture import ClusterUnderTest
+
+    item = _running()
+    specs, seed = _specs(item), settings.parameters(item).get(_SPEC)
+    if seed is not None and seed.planned == tuple(spec.seed for spec in specs):
+        return ClusterUnderTest(specs[seed.planned.index(seed.own)])
+    if len(specs) > 1:
+        pytest.fail(
+            f"{item.nodeid}: {len(specs)} seeds need a test each, and pytest has made only this one; give one seed, "
+            "or put the marker on a test function that has the argument `cluster`",
+            pytrace=False,
+        )
+    return ClusterUnderTest(specs[0])
+
+
+@pytest.fixture
+def fencepost_live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
+    """Fencepost's `live_cluster`, for a project that has its own fixture of that name."""
+    from fencepost.harness.application.results.python_terms import in_python_terms
+    from fencepost.harness.property.cluster.live import LiveCluster
+    from fencepost.harness.property.examples import warn_of
+
+    options = {"store": context.store, **_arguments(request.node, "live_cluster")}
+    schedule = options.pop("schedule", None) or []
+    with _refusing_live_marker():
+        live = LiveCluster(**options | ({} if context.seed is None else {"seed": context.seed}))
+    request.node.stash[LIVE] = live
+    with live:
+        with _refusing_live_marker():
+            live.inject(*([schedule] if isinstance(schedule, str | dict) else schedule))
+        yield live
+    warn_of(in_python_terms(live.server.execution.gateway.refusals()))
+
+
+@contextmanager
+def _refusing_live_marker() -> Iterator[None]:
+    from fencepost.harness.application.results.python_terms import in_python_terms
+    from fencepost.histories.errors import FencepostError
+
+    try:
+        yield
+    except (FencepostError, TypeError) as error:
+        words = f"@pytest.mark.live_cluster: {in_python_terms(str(error))}"
+        raise pytest.fail.Exception(words, pytrace=False) from None
+
+
+@pytest.fixture(scope="session")
+def fencepost_virtual_cluster() -> "CoroutineCluster":
+    """Fencepost's `virtual_cluster`, for a project that has its own fixture of that name."""
+    from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
+
+    return CoroutineCluster(_arguments(_running(), "virtual_cluster"))
+
+
+def _running() -> pytest.Item:
+    assert context.item is not None
+    return context.item
+
+
+def _arguments(item: pytest.Item, marker: str) -> dict[str, Any]:
+    return settings.arguments(settings.sources(item, marker), marker, item.nodeid)
+
+
+def _specs(item: pytest.Item) -> "list[RunSpec]":
+    from fencepost.harness.property.cluster.marker import specs_of
+    from fencepost.histories.errors import FencepostError
+
+    try:
+        return specs_of(_arguments(item, "fencepost"), context.seed, f"{item.nodeid}: @pytest.mark.fencepost")
+    except FencepostError as error:
+        raise pytest.fail.Exception(str(error), pytrace=False) from None

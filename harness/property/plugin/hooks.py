@@ -1,0 +1,235 @@
+"""The hooks that fail a test if a verdict went unread, a setting was ignored, or nothing was tested."""
+
+import inspect
+import warnings
+from collections.abc import Callable, Generator, Hashable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from fencepost.harness.property.context import Desirable, FencepostWarning, OpenedCluster, context
+from fencepost.harness.property.plugin import fixtures, settings
+
+if TYPE_CHECKING:
+    from fencepost.checkers.core.decision import Evidence
+    from fencepost.harness.property.cluster.live import LiveCluster
+
+#: A cluster or a run of several tests has failed at this test's teardown.
+_SHARED_FAILURE = pytest.StashKey[bool]()
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Store the options."""
+    context.seed, context.store = config.getoption("fencepost_seed"), Path(config.getoption("fencepost_store"))
+    context.folder, context.unread.is_watched = config.invocation_params.dir, True
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Store the running test, because one `cluster` can serve many."""
+    context.test, context.item, context.users = item.nodeid, item, {}
+    fixtures.end_outdated(item)  # the last teardown has done that, unless a plugin has changed the order of the tests
+    if not fixtures.may_request_by_name(item):
+        settings.refuse_other_markers(item, {one: settings.FIXTURES[one] for one in settings.requested(item)})
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """Fail a Hypothesis test whose examples all passed, if none of them tested anything. Warn of lesser gaps.
+
+    Check a run of `cluster`, and a `live_cluster` with faults, if the test has not asked for the verdict.
+    """
+    outer, examples = context.examples, dict[Hashable, "Evidence"]()
+    context.examples, context.notes = examples, None
+    calls = _virtual_cluster_calls(item)
+    try:
+        with _failing_for_lost_assertions(item):
+            yield
+    finally:
+        context.examples, unread = outer, context.unread.take()
+    _refuse_ignored_settings(item)
+    _fail_for_unread(unread, "The test did not look at this run")
+    if (live := item.stash.get(fixtures.LIVE, None)) is not None:
+        _judge_live_cluster(live)
+    if calls is not None and calls == _virtual_cluster_calls(item):
+        pytest.fail("UNKNOWN: the test never called virtual_cluster.run, so nothing was tested", pytrace=False)
+    if examples or context.notes:
+        _judge_examples(examples, context.notes or [], item)
+
+
+def _refuse_ignored_settings(item: pytest.Item) -> None:
+    """Only the end of a test shows which fixtures it has got by name, and which machines it has run."""
+    used = fixtures.in_use(getattr(item, "_request", None))
+    for marker in used:
+        if fixtures.is_outdated(item, marker):
+            late = f"@pytest.mark.{marker} was added after {settings.FIXTURES[marker]} was set up, and has no effect"
+            pytest.fail(f"{late}; put it on the test", pytrace=False)
+    if context.users or fixtures.may_request_by_name(item):
+        settings.refuse_other_markers(item, {one: settings.FIXTURES[one] for one in used} | context.users)
+    # Without `request`, neither the test nor its fixtures can have passed the marker's arguments on.
+    elif not used and any(one.is_live and _is_used_by(item, one) for one in context.clusters):
+        for mark in item.iter_markers():
+            if mark.name in settings.FIXTURES and (mark.args or mark.kwargs):
+                words = f"@pytest.mark.{mark.name} has no effect on your own LiveCluster; give that the arguments"
+                if mark in item.own_markers:
+                    pytest.fail(words, pytrace=False)
+                item.warn(FencepostWarning(words))
+
+
+def _is_used_by(item: pytest.Item, opened: OpenedCluster) -> bool:
+    return opened.test == item.nodeid or opened.fixture in getattr(item, "fixturenames", ())
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]") -> Generator[None, object, object]:
+    """Any test that gets a fixture of a class or a module may look at its runs, so they count only at its end."""
+    unread, earlier, clusters = context.unread, set(context.unread.words), list(context.clusters)
+    value = yield
+    if fixturedef.scope == "function":
+        return value
+    if own := unread.words.keys() - earlier - unread.shared:
+        unread.shared |= own
+        fixturedef.addfinalizer(partial(unread.shared.difference_update, own))
+    for opened in context.clusters:
+        if opened not in clusters and opened.fixture is None:
+            opened.fixture, opened.is_held = fixturedef.argname, True
+            fixturedef.addfinalizer(opened.release)
+    return value
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """After an error or a skip, nobody can look at the test's own runs. Its `xfail` does not cover those of others."""
+    report = yield
+    if call.excinfo is not None:
+        context.unread.take()
+        for opened in context.clusters:
+            opened.is_excused |= opened.fixture is None and opened.test == item.nodeid
+    if call.when == "teardown" and _SHARED_FAILURE in item.stash and hasattr(report, "wasxfail"):
+        report.outcome = "failed"
+        del report.wasxfail
+    return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+    """Check the clusters and runs of the test and of the fixtures that have ended, if nobody has read the verdict."""
+    shared = set(context.unread.shared)
+    try:
+        yield
+        if nextitem is not None:
+            fixtures.end_outdated(nextitem)
+    finally:
+        while context.after_test:
+            context.after_test.pop()()
+        _judge_ended_clusters(item, is_last=nextitem is None)
+    if shared & context.unread.words.keys() - context.unread.shared:
+        item.stash[_SHARED_FAILURE] = True
+    _fail_for_unread(context.unread.take(), "A fixture made this run, and no test looked at it")
+
+
+def _judge_ended_clusters(item: pytest.Item, is_last: bool) -> None:
+    """A check stops the cluster. So one that still runs, as that of a factory may, waits for a later test."""
+    failures = []
+    for opened in list(context.clusters):
+        if not is_last and (opened.is_held or (opened.is_running is not None and opened.is_running())):
+            opened.is_excused = False
+            continue
+        context.clusters.remove(opened)
+        if not opened.is_excused and (why := opened.why_failed()) is not None:
+            maker = f"the fixture {opened.fixture}" if opened.fixture else opened.test or "an import or a hook"
+            failures.append(f"{why}\nNobody read the verdict of this cluster, which {maker} made.")
+            if opened.fixture is not None or opened.test != item.nodeid:
+                item.stash[_SHARED_FAILURE] = True
+    if failures:
+        pytest.fail("\n\n".join(failures), pytrace=False)
+
+
+@contextmanager
+def _failing_for_lost_assertions(item: pytest.Item) -> Iterator[None]:
+    """The clients of a live cluster run in threads, tasks and callbacks, whose exceptions do not reach the test."""
+    lost: list[str] = []
+    with ExitStack() as watching:
+
+        def begin() -> None:
+            from fencepost.harness.virtual.assertions import watching_assertions
+
+            context.on_live = None
+            if isinstance(item, pytest.Function):
+                test = getattr(inspect.unwrap(item.function), "__code__", None)
+                watching.enter_context(watching_assertions(lost.append, test=test))
+
+        context.on_live = begin
+        watching.callback(setattr, context, "on_live", None)
+        if any(one.is_live and _is_used_by(item, one) for one in context.clusters):
+            begin()
+        yield
+    if lost:
+        advice = "An assertion failed, and a thread, a task or a handler hid it. To retry one, catch AssertionError."
+        pytest.fail(f"{lost[0]}\n{advice}", pytrace=False)
+
+
+def _virtual_cluster_calls(item: pytest.Item) -> int | None:
+    """Return the calls of `virtual_cluster.run` so far, or None unless the test itself takes that fixture."""
+    for name in settings.own_names(item, "virtual_cluster"):
+        if isinstance(item, pytest.Function) and name in inspect.signature(item.obj).parameters:
+            return getattr(item.funcargs.get(name), "calls", None)
+    return None
+
+
+def _fail_for_unread(unread: list[Callable[[], str]], why: str) -> None:
+    for describe in unread:
+        pytest.fail(f"{describe()}\n{why}. Add .assert_valid(), or read its .verdict.", pytrace=False)
+
+
+def _judge_live_cluster(live: "LiveCluster") -> None:
+    from fencepost.harness.application.results.python_terms import in_python_terms
+    from fencepost.harness.property.examples import warn_of
+
+    for why in filter(None, [live.refusal, *live.unknown_topics]):
+        pytest.fail(why, pytrace=False)
+    if live.has_unchecked_faults:
+        try:
+            live.assert_valid()
+        except AssertionError as error:
+            raise pytest.fail.Exception(
+                f"{error}The test has faults, commands or pipelines, so live_cluster was checked at its end. To accept "
+                "any verdict, call live_cluster.result().",
+                pytrace=False,
+            ) from None
+    if live.last_result is not None and live.last_result.verdict == "valid":
+        about = live.last_result.data["application"]
+        notes = [note for note in about["notes"] if note not in about["refusals"]]  # the fixture warns of those
+        warn_of(in_python_terms(notes))
+
+
+def _judge_examples(examples: "dict[Hashable, Evidence]", notes: list[str], item: pytest.Item) -> None:
+    from fencepost.checkers.core.decision import VALID, decide
+    from fencepost.histories.escaping import printable
+    from fencepost.histories.plurals import count
+
+    untested = {subject: one.left_out for subject, one in examples.items() if decide(False, one) != VALID}
+    reasons = [
+        f"  {reason} ({count(number, 'time')})"
+        for subject, counts in untested.items()
+        if not isinstance(subject, Desirable)
+        for reason, number in counts.items()
+    ]
+    if reasons:
+        pytest.fail(
+            "\n".join(["UNKNOWN: no example of this test could have found a violation", *reasons]), pytrace=False
+        )
+    for note in [*notes, *(next(iter(counts)) for counts in untested.values())]:
+        warnings.warn_explicit(printable(note), FencepostWarning, item.location[0], (item.location[1] or 0) + 1)
+
+
+def pytest_sessionstart(session: pytest.Session) -> None:
+    """Store the terminal's width."""
+    reporter = session.config.pluginmanager.get_plugin("terminalreporter")
+    if reporter is not None and reporter.isatty:
+        context.width = session.config.get_terminal_writer().fullwidth - len("E   ")

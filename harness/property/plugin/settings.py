@@ -1,0 +1,105 @@
+"""Finds which of our fixtures a test uses, and the settings that it gives them."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pytest
+
+from fencepost.harness.property.context import FencepostWarning
+
+#: By marker, the fixture that it configures.
+FIXTURES = {"fencepost": "cluster", "live_cluster": "live_cluster", "virtual_cluster": "virtual_cluster"}
+#: Each fixture also has its name with this prefix, for projects that have taken the short one.
+PREFIX = "fencepost_"
+
+Definitions = Mapping[str, Sequence["pytest.FixtureDef[Any]"]]
+
+
+def marker_of(definition: "pytest.FixtureDef[Any]") -> str | None:
+    """Return the marker that configures a fixture, or None if it is not ours, whatever its name."""
+    if getattr(definition.func, "__module__", None) != f"{__package__}.fixtures":
+        return None
+    name = definition.argname.removeprefix(PREFIX)
+    return name if name in FIXTURES else "fencepost"
+
+
+def requested(item: pytest.Item, definitions: Definitions | None = None) -> list[str]:
+    """Return the markers of our fixtures that the test is known to use before it runs, also through other fixtures."""
+    if (info := getattr(item, "_fixtureinfo", None)) is None:
+        return []
+    names, markers = list(info.initialnames), []
+    for name in names:
+        for definition in reversed((definitions or info.name2fixturedefs).get(name, ())):
+            markers.append(marker_of(definition))
+            names += [one for one in definition.argnames if one not in names]
+            if name not in definition.argnames:  # it replaces the earlier definitions
+                break
+    return [marker for marker in FIXTURES if marker in markers]
+
+
+def own_names(item: pytest.Item, marker: str) -> list[str]:
+    """Return the names under which the test gets the fixture of this marker itself, and not a project's override."""
+    definitions: Definitions = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {})
+    names = (FIXTURES[marker], PREFIX + FIXTURES[marker])
+    return [name for name in names if definitions.get(name) and marker_of(definitions[name][-1]) == marker]
+
+
+def parameters(item: pytest.Item) -> Mapping[str, Any]:
+    """Return the values with which the test is parametrised."""
+    return getattr(getattr(item, "callspec", None), "params", {})
+
+
+def sources(item: pytest.Item, marker: str) -> list[Any]:
+    """Return the markers and indirect parameters that configure a fixture, the weakest first."""
+    given = parameters(item)
+    # pytest lists the marks of a `pytest.param` after those of the function, although they are closer.
+    of_case = [one for one in getattr(getattr(item, "callspec", None), "marks", ()) if one.name == marker]
+    indirect = [given[name] for name in own_names(item, marker) if name in given]
+    return [*reversed(list(item.iter_markers(marker))), *of_case, *indirect]
+
+
+def arguments(given: Sequence[Any], marker: str, test: str) -> dict[str, Any]:
+    """Combine the settings of `sources`. Fails the test for those that have no meaning."""
+    options: dict[str, Any] = {}
+    for source in given:
+        if isinstance(source, pytest.Mark):
+            options |= _arguments_of(source, test)
+        elif isinstance(source, Mapping):
+            options |= source
+        else:
+            advice = "must be a dict of its marker's arguments, such as {'brokers': 5}"
+            pytest.fail(f"{test}: the parameter {source!r:.40} of {FIXTURES[marker]} {advice}", pytrace=False)
+    return options
+
+
+def _arguments_of(mark: pytest.Mark, test: str) -> Mapping[str, Any]:
+    if not mark.args:
+        return mark.kwargs
+    where = f"{test}: @pytest.mark.{mark.name}"
+    if mark.name == "fencepost":
+        pytest.fail(f"{where} takes arguments by name only, such as mode='zk'", pytrace=False)
+    if "topics" in mark.kwargs:
+        pytest.fail(f"{where} has topics twice; put them all into topics=", pytrace=False)
+    is_collection = len(mark.args) == 1 and not isinstance(mark.args[0], str)
+    return {"topics": mark.args[0] if is_collection else mark.args, **mark.kwargs}
+
+
+def refuse_other_markers(item: pytest.Item, users: Mapping[str, str]) -> None:
+    """Refuse a marker whose pipelines or bug would be ignored. users: by marker, what the test configures with it.
+
+    That of a class or a module may be meant for other tests, so it gets a warning. One without arguments loses nothing,
+    and may be the project's own.
+    """
+    if not users:
+        return
+    right, user = next(iter(users.items()))
+    for node, marker in item.iter_markers_with_node():
+        if marker.name not in FIXTURES or marker.name in users or not (marker.args or marker.kwargs):
+            continue
+        if FIXTURES[marker.name] in getattr(item, "fixturenames", ()):  # the project's fixture may read it
+            continue
+        words = f"@pytest.mark.{marker.name} has no effect on {user}; use @pytest.mark.{right}"
+        if node is item:
+            pytest.fail(words, pytrace=False)
+        if not any(item.get_closest_marker(name) for name in users):
+            item.warn(FencepostWarning(words))
