@@ -4,7 +4,7 @@
 - `all`, the default: three seeds in five are general. One has several hand-written sequences. One repeats a single
   sequence without other faults, because a narrow time window needs a healthy cluster and no later repair.
 - `core`: like `all`, but only with `core_kinds`, and no fault hits the warm-up or remains.
-- A list of kinds: episodes of those kinds. After one of the names above, it adds such episodes.
+- A list of kinds: episodes with each of those kinds. After one of the names above, it adds such episodes.
 - `beyond`, alone or in a list, adds faults that the protocol does not promise to survive.
 
 If the workload has transactions or sets how consumers rebalance, some general seeds hit only those coordinators and
@@ -83,6 +83,11 @@ def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
     return names
 
 
+def named_kinds(selection: str) -> list[str]:
+    """Return the kinds that a value of `--faults` names one by one: `flap` for `all,flap`."""
+    return [name for name in dict.fromkeys(map(str.strip, selection.split(","))) if name in KINDS]
+
+
 def _without_beyond(selection: str) -> tuple[str, bool]:
     """Return the selection without `beyond`, and whether it had `beyond`."""
     names = selection.split(",")
@@ -145,7 +150,17 @@ def generate_schedule(
     if named:
         rng = streams("named faults")
         faults += _swarm_of(rng, timing, named).scattered(rng.weighted(((1, 2), (2, 3), (4, 3), (7, 2))))
+        faults += episodes_of_missing(rng, timing, named_kinds(named), faults)
     return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate(without_dangling(faults))])
+
+
+def episodes_of_missing(
+    rng: RandomSource, timing: FaultTiming, kinds: Sequence[str], faults: Sequence[Fault]
+) -> list[Fault]:
+    """Return an episode for each of these kinds that the faults lack. A run must inject each kind that is named."""
+    drawn = {fault.kind for fault in faults if fault.begin_us < timing.end_us}
+    swarms = [Swarm.of_all(rng, timing, (registry.TIMED,), (kind,)) for kind in kinds if kind not in drawn]
+    return [fault for swarm in swarms for fault in swarm.scattered(1)]
 
 
 def generate_episode(rng: RandomSource, timing: FaultTiming, selection: str, at_us: int) -> list[Fault]:

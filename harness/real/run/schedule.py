@@ -10,13 +10,15 @@ from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.registry import TIMED
-from fencepost.nemesis.generators.selection import GENERAL, selected_kinds
+from fencepost.nemesis.generators.selection import GENERAL, episodes_of_missing, selected_kinds
 from fencepost.nemesis.generators.swarm import Swarm
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND
 
 #: One episode of faults begins in each interval of this length.
 _EPISODE_US = 6_000_000
+#: Up to this many kinds, each occurs in every schedule. More would leave the servers no time to recover.
+_FEW_KINDS = 4
 
 
 def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...]:
@@ -48,6 +50,8 @@ def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str]) -> lis
     faults: list[Fault] = []
     for begin_us in range(timing.begin_us, timing.end_us, _EPISODE_US):
         faults += swarm.episode(rng.between(begin_us, min(begin_us + _EPISODE_US, timing.end_us) - 1))[0]
+    if len(kinds) <= _FEW_KINDS:
+        faults += episodes_of_missing(rng, timing, kinds, faults)
     longest_us = 2 * swarm.timing.replica_lag_us
     return sorted_by_time(
         [

@@ -8,6 +8,8 @@ from typing import Any
 import pytest
 from command_line import Command, in_process
 
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -163,3 +165,10 @@ def test_a_hundred_and_fifty_consecutive_seeds_repeat_every_sequence_that_has_a_
         repr(generate_schedule(lambda name: Stream(1, name), TIMINGS[mode], "all", seed)) for seed in range(503, 653, 5)
     }
     assert len(schedules) == sum(mode in entry.modes and entry.turns > 0 for entry in SEQUENCES)
+
+
+def test_a_schedule_has_each_kind_that_is_named() -> None:
+    kinds = {"kill", "add-controller", "remove-controller"}
+    for seed in range(5):
+        spec = Execution(RunSpec(seed, draw_from=",".join(sorted(kinds)))).spec
+        assert {fault["kind"] for fault in spec.faults} >= kinds
