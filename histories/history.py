@@ -14,6 +14,7 @@ from typing import IO, Any
 
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import digest
 from fencepost.histories.text import encoding_of
 
@@ -38,18 +39,23 @@ _FIELD_TYPES: dict[str, type] = {
 
 @dataclass(slots=True)
 class History:
-    """The content of a history file. `notes` has warnings for the user, such as that it is unfinished or edited."""
+    """The content of a history file.
 
-    header: dict[str, Any]
+    notes: warnings for the user, such as that it is unfinished or edited.
+    is_edited: the header or the events do not match the digests in the end line.
+    """
+
+    header: Header
     events: list[Event]
     digest: str
     finished: bool
     notes: list[str] = field(default_factory=list)
+    is_edited: bool = False
 
 
-def write_history(file: IO[str], header: dict[str, Any], events: Sequence[Event]) -> None:
+def write_history(file: IO[str], header: Header, events: Sequence[Event]) -> None:
     """Write a whole history to an open text file. Raises OSError if writing fails."""
-    header = {"format": FORMAT, **header}
+    header = Header.of({"format": FORMAT, **header})
     file.write(_line({"header": header}))
     written = digest(events, file.write)
     file.write(_line({"end": {"events": len(events), "digest": written, "header_digest": _header_digest(header)}}))
@@ -90,19 +96,21 @@ def _read(name: str, lines: Iterable[str]) -> History:
     if end is None:
         history.notes.append("unfinished: there is no end line, so its writer was killed or the file was truncated")
     elif end.get("digest") != history.digest:
+        history.is_edited = True
         history.notes.append("changed since it was written: the digest in the end line does not match")
     elif end.get("header_digest", _header_digest(header)) != _header_digest(header):
+        history.is_edited = True
         history.notes.append("changed since it was written: the header does not match its digest in the end line")
     return history
 
 
-def _header_digest(header: dict[str, Any]) -> str:
+def _header_digest(header: Header) -> str:
     """The header chooses the checkers, so an edit of it must show. Older histories do not have this digest."""
     # JSON turns integer keys into strings, which sort differently.
     return hashlib.sha256(_line(json.loads(_line(header))).encode()).hexdigest()
 
 
-def read_header(name: str, numbered: Iterator[tuple[int, str]]) -> dict[str, Any]:
+def read_header(name: str, numbered: Iterator[tuple[int, str]]) -> Header:
     """Consume the first of the numbered lines and return its header. Raises HistoryError."""
     for number, line in numbered:
         data = read_object(name, number, line)
@@ -113,7 +121,7 @@ def read_header(name: str, numbered: Iterator[tuple[int, str]]) -> dict[str, Any
             raise HistoryError(
                 f"{name} line 1: format {header.get('format')!r} cannot be read; this Fencepost reads format {FORMAT}"
             )
-        return header
+        return Header.of(header)
     raise HistoryError(f'{name}: empty; a history begins with a line {{"header": {{...}}}}')
 
 

@@ -36,6 +36,7 @@ from typing import IO, Any
 
 from fencepost.histories.errors import HistoryError, InputError, StoreError
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.history import write_history
 from fencepost.histories.streamed_json import json_rows
 from fencepost.histories.text import decoded
@@ -92,7 +93,7 @@ class RunWriter:
     ) -> None:
         shutil.rmtree(self._unfinished, ignore_errors=True)
 
-    def history(self, header: dict[str, Any], events: Sequence[Event]) -> None:
+    def history(self, header: Header, events: Sequence[Event]) -> None:
         """Write the spec and the history."""
         with _as_store_error(self._store, "the run"):
             _write(self.directory / SPEC, self._spec_text)

@@ -12,7 +12,7 @@ from itertools import zip_longest
 from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import Finished, limit_cpu, run_forked
-from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
+from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.harness.runs.run import RunResult, run_seeking
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import Event
@@ -122,7 +122,7 @@ def _runs(code: LoadedCode, mutant: Mutant, runs: Sequence[Baseline]) -> Iterato
         if result.verdict == "invalid":
             yield Outcome.CAUGHT, _rule(result)
             return
-        if result.verdict == "unknown" and result.evidence.reasons[0] != NO_FAULT_INJECTED:
+        if result.verdict == "unknown" and not is_by_chance(result.gaps, OF_GENERATED_FAULTS):
             yield Outcome.UNKNOWN, result.evidence.reasons[0]
             return
         change = change or _first_change(result.events, baseline.checksums)

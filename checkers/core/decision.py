@@ -1,18 +1,18 @@
-"""The one place that turns findings and evidence into a verdict.
+"""The one place that turns claims into a verdict.
 
-`check`, simulated runs, pytest and real clusters all use it. VALID needs evidence:
+`check`, simulated runs, applications, pytest and real clusters all use it. A verdict starts as UNKNOWN. It is INVALID
+if a claim was violated. It is VALID only if no claim is open, and at least one guarantee has held.
 
-1. all input was read, or is known to be irrelevant;
-2. the requested faults happened;
-3. something was observed that could have contradicted a rule.
-
-Code that finds that 1 or 2 is false, or that cannot finish its check, records a *gap*. Example: a checker raises at
-event 812. It has found no violation before, but the verdict is UNKNOWN, and the gap says why.
+Example: a checker raises at event 812. It has found no violation before, but its claim stays open, so the verdict is
+UNKNOWN, and the claim's gap says why.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
+
+from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Status
+from fencepost.checkers.core.gaps import Gap, GapKind
 
 VALID, INVALID, UNKNOWN = "valid", "invalid", "unknown"
 
@@ -22,7 +22,10 @@ NOTHING_CHECKED = "nothing was tested: no observation could have contradicted a 
 
 @dataclass(slots=True)
 class Evidence:
-    """What a verdict rests on.
+    """What a verdict rests on, as the field `evidence` of `--json` has it.
+
+    For a run it is derived from the claims. The check of a history against a model has only one claim, and collects
+    its evidence here.
 
     checked: counts of observations that could have contradicted a rule, by a plural noun, such as {"reads": 40}.
     left_out: counts of input that is known to prove nothing, such as {"failed operations": 3}.
@@ -68,9 +71,24 @@ class Evidence:
         """The field `evidence` of `--json` and of `results.json`."""
         return {"checked": dict(self.checked), "left_out": dict(self.left_out), "gaps": self.reasons}
 
+    def as_claim(self, about: ClaimId, violations: int) -> Claim:
+        """Return a claim that this evidence and this number of violations settle."""
+        claim = Claim(*about, confirmed=sum(self.checked.values()), refuted=violations)
+        claim.gaps = [Gap(GapKind.NOT_CHECKED, reason) for reason in (self.gaps if violations else self.reasons)]
+        for what, count in self.left_out.items():
+            claim.waive(what, count)
+        return claim
+
+
+def verdict_of(claims: Iterable[Claim]) -> str:
+    """Return INVALID if a claim was violated, VALID if none is open and a guarantee has held, and else UNKNOWN."""
+    statuses = [(claim.status, claim.kind.is_guarantee) for claim in claims]
+    if any(status == Status.VIOLATED for status, _ in statuses):
+        return INVALID
+    is_settled = all(status != Status.OPEN for status, _ in statuses)
+    return VALID if is_settled and (Status.HELD, True) in statuses else UNKNOWN
+
 
 def decide(violated: bool, evidence: Evidence) -> str:
-    """Return INVALID if a rule was violated, VALID if the evidence supports it, and otherwise UNKNOWN."""
-    if violated:
-        return INVALID
-    return UNKNOWN if evidence.reasons else VALID
+    """Return the verdict on a check with only one claim."""
+    return verdict_of([evidence.as_claim(ClaimId(ClaimKind.CONSISTENCY), int(violated))])

@@ -6,10 +6,10 @@ its rules do not concern the run. Neither is ever reported as `valid`.
 
 from dataclasses import dataclass, field
 
+from fencepost.checkers.core.claims import Checks, Claim, checks_by_rule
 from fencepost.checkers.core.decision import INVALID as INVALID
 from fencepost.checkers.core.decision import UNKNOWN as UNKNOWN
 from fencepost.checkers.core.decision import VALID as VALID
-from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.verdict_word import VerdictWord
 
 NOT_APPLICABLE = "not-applicable"
@@ -60,37 +60,59 @@ class Excuse:
 class Result:
     """The result of one checker for one history.
 
-    counts: the number of violations of each rule, including those not kept. gaps: why it could not check everything.
+    violations, excused: the first of its findings, with their messages.
+    claims: its part in each claim that it works on. All its counts are there.
     is_applicable: the history has the observations that it needs.
     crashed: it raised an exception, so its violations are listed but do not count.
-    events_checked: how many events it read that could have contradicted one of its rules.
-    gap_kinds: the kind of each gap; `not-checked` for one that is not listed.
-    expected_counts: the number of expected losses of each rule, including those not kept.
-    unchecked: (rule, the name of a reason) -> the number of checks that were left out for that reason.
-    covered, not_covered: what of an application was checked and what was not, a phrase each.
-    compared: for each rule about a client library, how many of the driver's reports could have broken it.
     """
 
     checker: str
     violations: list[Violation] = field(default_factory=list)
     excused: list[Excuse] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
-    counts: dict[str, int] = field(default_factory=dict)
-    gaps: list[str] = field(default_factory=list)
+    claims: list[Claim] = field(default_factory=list)
     is_applicable: bool = True
     crashed: bool = False
-    events_checked: int = 0
-    gap_kinds: dict[str, GapKind] = field(default_factory=dict)
-    covered: list[str] = field(default_factory=list)
-    not_covered: list[str] = field(default_factory=list)
-    compared: dict[str, int] = field(default_factory=dict)
-    expected_counts: dict[str, int] = field(default_factory=dict)
-    unchecked: dict[tuple[str, str], int] = field(default_factory=dict)
+
+    @property
+    def checks(self) -> dict[str, Checks]:
+        """The checks of each rule that has any."""
+        return checks_by_rule(self.claims)
+
+    @property
+    def counts(self) -> dict[str, int]:
+        """The number of violations of each rule, including those not kept."""
+        return {rule: checks.violated for rule, checks in self.checks.items() if checks.violated}
+
+    @property
+    def unchecked(self) -> dict[tuple[str, str], int]:
+        """By a rule and the name of a reason, the number of checks that were left out."""
+        return {(rule, why): number for rule, one in self.checks.items() for why, number in one.skipped.items()}
+
+    @property
+    def compared(self) -> dict[str, int]:
+        """The number of checks that were made of each rule."""
+        return {rule: checks.compared for rule, checks in self.checks.items() if checks.compared}
+
+    @property
+    def covered(self) -> list[str]:
+        """What of the user's program was checked, a phrase each."""
+        return [phrase for claim in self.claims for phrase in claim.covers]
+
+    @property
+    def not_covered(self) -> list[str]:
+        """What of the user's program was not checked, a phrase each."""
+        return [phrase for claim in self.claims for phrase in claim.limits]
+
+    @property
+    def gaps(self) -> list[str]:
+        """Why it could not check everything, a sentence each."""
+        return list(dict.fromkeys(gap.message for claim in self.claims for gap in claim.gaps))
 
     @property
     def verdict(self) -> str:
         """This checker's part in the verdict. It follows from the fields, so nothing can overwrite it."""
-        if self.counts and not self.crashed:
+        if any(claim.violations for claim in self.claims):
             return VerdictWord(INVALID)
         if self.gaps:
             return VerdictWord(UNKNOWN)

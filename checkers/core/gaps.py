@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 
 class GapKind(StrEnum):
-    """Why a run without violations is not VALID. `reported` is what `gaps[].kind` of `--json` has."""
+    """Why a claim is left open. `reported` is what `gaps[].kind` of `--json` has."""
 
     #: The history lacks what a rule needs, such as a final read.
     NOT_CHECKED = "not-checked"
@@ -23,14 +23,34 @@ class GapKind(StrEnum):
     DAMAGED = "damaged"
     #: A case of ENVIRONMENT: the simulation fell behind the wall clock.
     LATE_CLUSTER = "late-cluster"
+    #: A case of CRASH: the process that performed the run died.
+    WORKER_DIED = "worker-died"
+    #: A case of NOT_CHECKED: no code settled the claim, or a check that was due compared nothing.
+    UNSETTLED = "unsettled"
     #: A case of NOT_CHECKED: the consumer of a test received no record.
     NOTHING_RECEIVED = "nothing-received"
+    #: A case of NOT_CHECKED: the operations of a test tested nothing, for example because each write was refused.
+    IDLE_WORKLOAD = "idle-workload"
+    #: A case of FAULT_MISSED: the schedule has faults, and none of them was injected.
+    NO_FAULT = "no-fault"
+    #: A case of FAULT_MISSED: one scenario of `--schedule all` did not find the moment that it waits for.
+    NOT_TRIGGERED = "not-triggered"
 
     @property
     def reported(self) -> "GapKind":
         """The kind itself, or the one of which it is a case."""
-        cases = {GapKind.LATE_CLUSTER: GapKind.ENVIRONMENT, GapKind.NOTHING_RECEIVED: GapKind.NOT_CHECKED}
-        return cases.get(self, self)
+        return _CASES.get(self, self)
+
+
+_CASES = {
+    GapKind.LATE_CLUSTER: GapKind.ENVIRONMENT,
+    GapKind.WORKER_DIED: GapKind.CRASH,
+    GapKind.UNSETTLED: GapKind.NOT_CHECKED,
+    GapKind.NOTHING_RECEIVED: GapKind.NOT_CHECKED,
+    GapKind.IDLE_WORKLOAD: GapKind.NOT_CHECKED,
+    GapKind.NO_FAULT: GapKind.FAULT_MISSED,
+    GapKind.NOT_TRIGGERED: GapKind.FAULT_MISSED,
+}
 
 
 class Gap(NamedTuple):
@@ -38,3 +58,7 @@ class Gap(NamedTuple):
 
     kind: GapKind
     message: str
+
+    def to_json(self) -> dict[str, str]:
+        """Return an entry of the field `gaps` of `--json`."""
+        return {"kind": self.kind.reported.value, "message": self.message}

@@ -1,10 +1,10 @@
 """What several checkers read from a history in the same way. `histories.vocabulary` declares the events."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
 
 METADATA_LOG = "__cluster_metadata-0"
 #: Stands for the index of an event after all others.
@@ -22,21 +22,23 @@ def polls_of(event: Event) -> Sequence[Mapping[str, ev.Records]]:
     return [{event.key: event.records}] if isinstance(event, ev.FinalRead) and event.type == OK else []
 
 
+def acknowledged_records(event: Event) -> int:
+    """Return how many records an event acknowledges to one of Fencepost's own clients. With acks=0 there is none."""
+    if event.type == OK and isinstance(event, ev.Txn):
+        return len(event.sends)
+    return len(event.records) if event.type == OK and isinstance(event, ev.Produce) and event.acks else 0
+
+
 def is_read_committed(event: Event) -> bool:
     """Whether an operation reads at the isolation level read_committed."""
     return isinstance(event, ev.Read | ev.Txn) and event.isolation_level == ev.READ_COMMITTED
 
 
-def has_transactions(header: Mapping[str, Any]) -> bool:
-    """Whether the header announces that clients use transactions."""
-    return bool(header.get("transactions")) or header.get("workload") == "transactions"
-
-
-def setting_that_permits_loss(header: dict[str, Any], acks: int) -> str | None:
+def setting_that_permits_loss(header: Header, acks: int) -> str | None:
     """Return the setting as `name=value`, or None if there is none. acks: that of the lost record's write."""
     if acks >= 0:
         return f"acks={acks}"
-    settings = {**(header.get("properties") or {}), **(header.get("topic_config") or {})}
+    settings = {**header.properties, **header.topic_config}
     for name, weak in (("unclean.leader.election.enable", "true"), ("min.insync.replicas", "1")):
         if str(settings.get(name, "")).lower() == weak:
             return f"{name}={weak}"

@@ -1,21 +1,25 @@
 """The base class of all checkers.
 
 A checker gets the events of a history in order, and knows nothing else but the header and the shared state. It reports
-findings; the policy decides which of them are violations.
+findings; the policy decides which of them are violations. It counts each comparison that it makes or skips, and so
+settles its part of a claim.
 """
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Mapping
 from enum import Enum
-from typing import Any, ClassVar
+from types import MappingProxyType, UnionType
+from typing import ClassVar
 
+from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims
 from fencepost.checkers.core.findings import KEPT_PER_RULE, Excuse, Result, Violation
-from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import Consumer
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 
 class Target(Enum):
@@ -40,18 +44,20 @@ class View(Enum):
 
 
 class BaseChecker(Consumer):
-    """Set `name` and `rules`, mark methods with `handles`, and add the class to `suite.registry.CHECKERS`."""
+    """Checks some rules in one history.
+
+    Set `name`, `rules`, `claim` and `due`, mark methods with `handles`, and add the class to `suite.registry.CHECKERS`.
+    """
 
     # Python's fast access to other attributes ends at 30 for each object.
     __slots__ = (
         "__dict__",
-        "_expected_counts",
-        "_gap_kinds",
+        "_checks",
+        "_current_claim",
+        "_kept",
         "_seen",
-        "_skip_counts",
-        "counts",
+        "claims",
         "excused",
-        "gaps",
         "header",
         "notes",
         "state",
@@ -62,6 +68,12 @@ class BaseChecker(Consumer):
     name: ClassVar[str] = ""
     #: The rules that it may report. Their modes decide in which runs it is used.
     rules: ClassVar[tuple[Rule, ...]] = ()
+    #: The claim that its rules settle, and the rules that settle another.
+    claim: ClassVar[ClaimKind] = ClaimKind.COMPLETE_RUN
+    other_claims: ClassVar[Mapping[Rule, ClaimKind]] = MappingProxyType({})
+    #: By rule, the events of which each leads to a check of it; of an operation, only the `ok`. If the history has such
+    #: an event, and the checker has neither made nor skipped a check of the rule, the claim stays open.
+    due: ClassVar[Mapping[Rule, type[Event] | UnionType]] = MappingProxyType({})
     targets: ClassVar[tuple[Target, ...]] = (Target.SIMULATION,)
     #: In a migration it runs once for each of these.
     views: ClassVar[tuple[View, ...]] = (View.MERGED,)
@@ -72,21 +84,21 @@ class BaseChecker(Consumer):
     #: The kind of its gaps, unless `gap` is given another.
     gap_kind: ClassVar[GapKind] = GapKind.NOT_CHECKED
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         self.header = header
         self.state = state
         self.violations: list[Violation] = []
         self.excused: list[Excuse] = []
         self.notes: list[str] = []
-        self.counts: dict[str, int] = {}
-        self.gaps: list[str] = []
-        self._gap_kinds: dict[str, GapKind] = {}
-        self._expected_counts: dict[str, int] = {}
+        self.claims = Claims()
+        self._current_claim = ClaimId(self.claim)
+        self._checks: dict[Rule, Checks] = {}
+        #: (rule, whether they are violations) -> the number of findings
+        self._kept: dict[tuple[str, bool], int] = {}
         self._seen: set[tuple[Hashable, ...]] = set()
-        self._skip_counts: dict[tuple[str, str], int] = {}
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         """Whether the run's settings call for this checker. Modes are declared by the rules, not here."""
         return True
 
@@ -96,6 +108,13 @@ class BaseChecker(Consumer):
     def finish(self) -> Result:
         """Return the result. Called once, after the last event; override it for checks of the final state."""
         return self._result(self.is_applicable)
+
+    def compared(self, rule: Rule, number: int = 1) -> None:
+        """Count checks of a rule that are made, whatever they find. Call it where the comparison is."""
+        try:
+            self._checks[rule].compared += number
+        except KeyError:
+            self.checks_of(rule).compared += number
 
     def report(
         self,
@@ -116,15 +135,18 @@ class BaseChecker(Consumer):
         records: as in `Violation`. is_on_one_branch: as in `Finding`.
         Raises ValueError if the rule is not in `rules`.
         """
-        if rule not in self.rules:
-            raise ValueError(f"{rule.name} is not in {type(self).__name__}.rules; add it there")
+        checks = self.checks_of(rule)
         events = (*sorted({*others, *cause.events} - {event.index}), event.index)
         is_on_one_branch = is_on_one_branch or self.state.branches.spares(key or event.key, min(events))
         finding = Finding(cause, rule.assumes, events, key or event.key, is_on_one_branch, self.is_local)
         decision = self.state.policy.decide(finding)
-        counts = self.counts if decision.reason is None else self._expected_counts
-        counts[rule.name] = counts.get(rule.name, 0) + 1
-        if counts[rule.name] > KEPT_PER_RULE:
+        if decision.reason is None:
+            checks.violated += 1
+        else:
+            checks.tolerated[decision.reason.name] += 1
+        kind = rule.name, decision.reason is None
+        self._kept[kind] = self._kept.get(kind, 0) + 1
+        if self._kept[kind] > KEPT_PER_RULE:
             return
         message = _sentences(decision.before, message, cause.explanation, decision.after)
         place = event.time_us, event.node if node is None else node, event.key if key is None else key
@@ -145,40 +167,58 @@ class BaseChecker(Consumer):
         If the check can be made, report the finding with its cause instead. If the policy does not tolerate the reason,
         the verdict cannot be VALID.
         """
-        skipped = rule.name, reason.name
-        if skipped not in self._skip_counts and not self.state.policy.tolerates(Cause(reason)):
+        skipped = self.checks_of(rule).skipped
+        if reason.name not in skipped and not self.state.policy.tolerates(Cause(reason)):
             self.gap(f"{rule.name} could not be checked everywhere ({reason.name})")
-        self._skip_counts[skipped] = self._skip_counts.get(skipped, 0) + 1
+        skipped[reason.name] += 1
+
+    def withdraw(self, rule: Rule, reason: Reason) -> None:
+        """Like `skip`, for a check that `compared` has counted before it turned out that it cannot be made."""
+        checks = self.checks_of(rule)
+        checks.compared = max(0, checks.compared - 1)
+        self.skip(rule, reason)
 
     def gap(self, reason: str, kind: GapKind | None = None) -> None:
-        """Record why something could not be checked. The verdict then cannot be VALID."""
-        self.gaps.append(reason)
-        self._gap_kinds[reason] = kind or self.gap_kind
+        """Record why something could not be checked. The claim then stays open, and the verdict cannot be VALID."""
+        self.claims[self._current_claim].leave_open(Gap(kind or self.gap_kind, reason))
         self.notes.append(reason)
+
+    def turn_to(self, claim: ClaimId) -> Claim:
+        """Make the comparisons, findings and gaps that follow count for this claim, and return it."""
+        self._current_claim = claim
+        self._checks.clear()
+        return self.claims[claim]
+
+    def claim_of(self, rule: Rule) -> Claim:
+        """Return the claim for which the checks of a rule count."""
+        other = self.other_claims.get(rule)
+        return self.claims[self._current_claim if other is None else ClaimId(other)]
+
+    def checks_of(self, rule: Rule) -> Checks:
+        """Return the checks of a rule so far. Raises ValueError if the rule is not in `rules`."""
+        if rule not in self._checks:
+            if rule not in self.rules:
+                raise ValueError(f"{rule.name} is not in {type(self).__name__}.rules; add it there")
+            self._checks[rule] = self.claim_of(rule).checks(rule.name)
+        return self._checks[rule]
+
+    @property
+    def has_gaps(self) -> bool:
+        """Whether it has left a claim open."""
+        return any(claim.gaps for claim in self.claims.values())
 
     @property
     def is_applicable(self) -> bool:
-        """Whether the header offers the observations in `needs`. A header without a list offers all."""
-        offered = self.header.get("observations")
-        return offered is None or self.needs.issubset(offered)
+        """Whether the header offers the observations in `needs`."""
+        return self.header.offers(*sorted(self.needs))
 
     def not_applicable(self) -> Result:
         """The result of a checker whose rules do not concern this run."""
         return self._result(is_applicable=False)
 
     def _result(self, is_applicable: bool) -> Result:
-        return Result(
-            self.name,
-            self.violations,
-            self.excused,
-            self.notes,
-            self.counts,
-            self.gaps,
-            is_applicable,
-            gap_kinds=self._gap_kinds,
-            expected_counts=self._expected_counts,
-            unchecked=self._skip_counts,
-        )
+        claims = list(self.claims.values())
+        return Result(self.name, self.violations, self.excused, self.notes, claims, is_applicable)
 
 
 def _sentences(*parts: str) -> str:

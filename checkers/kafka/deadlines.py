@@ -4,13 +4,17 @@ A checker starts a clock when something becomes due, and stops it when that has 
 faults postpone: a clock counts only from when the nodes that it needs are healthy. Example: the limit is 2 s, the clock
 starts at 5 s, and a needed node is paused from 6 s to 9 s. The deadline is 11 s.
 
+Each clock is one check of its rule. The check is skipped if a fault has postponed the deadline or the clock is exempt,
+unless the clock then misses its deadline after all. So the checks are counted at the end of the history.
+
 The rules that begin with "After the faults" share one clock: it starts at the heal, and ends with the recovery period.
 """
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from enum import Enum, auto
 from functools import partial
-from typing import Any, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
@@ -20,6 +24,7 @@ from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import NodeStopped
 
 NO_NODE = -1
@@ -52,6 +57,13 @@ class Deadline:
     needs: Callable[[Clock], Iterable[Needs]] = lambda clock: [Needs((clock.node,))]
 
 
+class _Outcome(Enum):
+    """The result of a clock that was not skipped."""
+
+    NOT_LATE = auto()
+    MISSED = auto()
+
+
 class DeadlineChecker(BaseChecker):
     """Reports each clock that runs past its deadline, once. A subclass calls `start` and `stop`.
 
@@ -63,11 +75,12 @@ class DeadlineChecker(BaseChecker):
     #: For speed: events that change no result of `Deadline.needs`, unless their handler calls `reconsider`.
     frequent: ClassVar[frozenset[str]] = frozenset()
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (deadline, node, key) -> the event at which its clock last started
         self.clocks: dict[tuple[Deadline, int, str], Event] = {}
-        self._missed: set[tuple[Deadline, int, str, int]] = set()
+        #: (deadline, node, key, start time) of each clock that has run -> its result so far, or why it is skipped
+        self._outcomes: dict[tuple[Deadline, int, str, int], _Outcome | Reason] = {}
         #: No deadline is before `_next_us`. None would be before `_earliest_us` even if no fault postponed it.
         self._next_us = self._earliest_us = FOREVER_US
         self._last: Event | None = None
@@ -76,6 +89,7 @@ class DeadlineChecker(BaseChecker):
         """Start a clock at this event, unless it is running."""
         if (deadline, node, key) not in self.clocks:
             self.clocks[deadline, node, key] = event
+            self._outcomes.setdefault((deadline, node, key, event.time_us), _Outcome.NOT_LATE)
             due_us = event.time_us + deadline.within_us
             if due_us < self._next_us:
                 self._next_us = due_us
@@ -105,7 +119,15 @@ class DeadlineChecker(BaseChecker):
     def run_only(self, deadline: Deadline, event: Event, subjects: Iterable[tuple[int, str]]) -> None:
         """Run the clocks of these (node, key) pairs, and stop all others."""
         self.clocks = {(deadline, *each): self.clocks.get((deadline, *each), event) for each in subjects}
+        for clock, start in self.clocks.items():
+            self._outcomes.setdefault((*clock, start.time_us), _Outcome.NOT_LATE)
         self.reconsider()
+
+    def skip_clock(self, deadline: Deadline, clock: Clock, reason: Reason) -> None:
+        """Count a clock as skipped, unless it misses its deadline later. Only its first reason counts."""
+        name = deadline, clock.node, clock.key, clock.start.time_us
+        if self._outcomes[name] is _Outcome.NOT_LATE:
+            self._outcomes[name] = reason
 
     def reconsider(self) -> None:
         """Note that an event of `frequent` has changed what a deadline needs."""
@@ -124,7 +146,7 @@ class DeadlineChecker(BaseChecker):
         """Override this to look at the state in which a node was when it stopped."""
 
     def exemption(self, clock: Clock) -> Reason | None:
-        """Override this to return why a clock that has used up its time is not checked. That is counted once."""
+        """Override this to return why a clock that has used up its time is not checked."""
         return None
 
     @property
@@ -135,34 +157,41 @@ class DeadlineChecker(BaseChecker):
     def finish(self) -> Result:
         if self._last is not None:
             self._check_clocks(self._last)
+            self._count_clocks()
         return super().finish()
+
+    def _count_clocks(self) -> None:
+        for (deadline, _, _, _), outcome in self._outcomes.items():
+            if isinstance(outcome, Reason):
+                self.skip(deadline.rule, outcome)
+            else:
+                self.compared(deadline.rule)
 
     def _check_clocks(self, event: Event) -> None:
         self._next_us = self._earliest_us = FOREVER_US
         for (deadline, node, key), start in self.clocks.items():
-            if (deadline, node, key, start.time_us) in self._missed:
+            if self._outcomes[deadline, node, key, start.time_us] is _Outcome.MISSED:
                 continue
             due_us = start.time_us + deadline.within_us
             self._earliest_us = min(self._earliest_us, due_us)
             if event.time_us > due_us:
                 due_us = self._due_us(deadline, Clock(node, key, start), event.time_us)
             if event.time_us > due_us:
-                self._missed.add((deadline, node, key, start.time_us))
+                self._outcomes[deadline, node, key, start.time_us] = _Outcome.MISSED
                 self._report_missed(deadline, Clock(node, key, start), due_us, event)
             else:
                 self._next_us = min(self._next_us, due_us)
 
     def _due_us(self, deadline: Deadline, clock: Clock, now_us: int) -> int:
-        """Return the deadline of a clock that has used up its time. Count it once if a fault has postponed it."""
+        """Return the deadline of a clock that has used up its time. Skip the clock if a fault has postponed it."""
         ready_since, start_us = self.state.faults.ready_since, clock.start.time_us
         if (reason := self.exemption(clock)) is not None:
-            if self.is_new(deadline, clock.node, clock.key, reason):
-                self.skip(deadline.rule, reason)
+            self.skip_clock(deadline, clock, reason)
             return FOREVER_US
         starts_us = [max(start_us, ready_since(needs)) + needs.extra_us for needs in deadline.needs(clock)]
         due_us = min(starts_us, default=FOREVER_US) + deadline.within_us
-        if starts_us and now_us <= due_us and self.is_new(deadline, clock.node, clock.key, start_us):
-            self.skip(deadline.rule, POSTPONED)
+        if starts_us and now_us <= due_us:
+            self.skip_clock(deadline, clock, POSTPONED)
         return due_us
 
     def _report_missed(self, deadline: Deadline, clock: Clock, due_us: int, event: Event) -> None:
@@ -203,8 +232,8 @@ class RecoveryChecker(BaseChecker):
         self.report(rule, message, faults.end, others, node, key, cause=cause)
 
 
-def has_known_timing(header: dict[str, Any]) -> bool:
+def has_known_timing(header: Header) -> bool:
     """Whether a healthy node acts on time: no simulated work delays it. Older histories keep their verdicts."""
-    settings = {**(header.get("properties") or {}), **(header.get("zookeeper_properties") or {})}
+    settings = {**header.properties, **header.zookeeper_properties}
     has_work = any(name.startswith("fencepost.work.") and value != "0" for name, value in settings.items())
-    return "group-member-expired" in (header.get("observations") or ()) and "recovery_us" in header and not has_work
+    return "group-member-expired" in (header.observations or ()) and bool(header.recovery_us) and not has_work

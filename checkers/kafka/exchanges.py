@@ -1,20 +1,19 @@
 """The base class of the checkers that compare a coordinator with the requests that it got and its responses."""
 
-from typing import Any
-
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 
 class ExchangeChecker(BaseChecker):
     """Runs only if the history has the requests. `state.exchanges` matches them with responses and decisions."""
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return cls.needs.issubset(header.get("observations") or ())
+    def is_wanted(cls, header: Header) -> bool:
+        return cls.needs.issubset(header.observations or ())
 
     def report_coordinator(self, rule: Rule, did: str, event: ev.KeyedObservation, *others: Event) -> None:
         """Report what a group's coordinator did in `event`. did: the predicate of the sentence."""

@@ -59,6 +59,10 @@ NOT_YET_DUE = Reason("not-yet-due", "A group, coordinator, leader or controller 
 NOT_OBSERVED = Reason(
     "not-observed", "The history lacks what the rule compares, such as the partitions of a pipeline's worker."
 )
+NO_FINAL_READ = Reason("no-final-read", "The workload has no final read of that partition or group.")
+AFTER_FINAL_READ = Reason("after-final-read", "The write was acknowledged after the final read had begun.")
+ALLOWED = Reason("allowed", "`--allow` accepts this damage.")
+NOTHING_TO_COMPARE = Reason("nothing-to-compare", "No event of the run called for a check of the claim.")
 CATASTROPHE = Reason("beyond-what-is-promised", "A catastrophic fault had destroyed what the rule rests on.")
 
 REASONS = (
@@ -88,6 +92,10 @@ REASONS = (
     PRODUCER_EXPIRED,
     OVERTAKEN_BATCH,
 )
+
+
+#: These waive a claim or a part of it, and never explain a finding.
+WAIVERS = (NO_FINAL_READ, AFTER_FINAL_READ, ALLOWED, NOTHING_TO_COMPARE)
 
 
 class Cause(NamedTuple):

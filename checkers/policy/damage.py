@@ -1,14 +1,15 @@
 """What forced and catastrophic faults have destroyed, as far as the history shows it."""
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from fencepost.checkers.core.observations import METADATA_LOG, has_transactions
+from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.rule import Assumption
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import DiskLost, Injected, Recovered
 
 _METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
@@ -18,8 +19,8 @@ _EPOCH_FILES = ("quorum-state", "zookeeper-accepted-epoch", "zookeeper-current-e
 class ForcedLosses:
     """The disk losses that forced faults caused. A fault is forced if the user wrote it (`asked` in its event)."""
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self.consumes = frozenset({*header.get("asked", ()), *header.get("beyond", ()), "disk-lost"})
+    def __init__(self, header: Header) -> None:
+        self.consumes = frozenset({*header.asked, *header.beyond, "disk-lost"})
         #: index of a `disk-lost` -> the forced fault that caused it and also destroyed synced data
         self.faults: dict[int, str] = {}
         #: node -> the last fault that hit it, if that was forced, and the indexes of its losses since
@@ -55,8 +56,8 @@ class Catastrophes:
     `state.metadata_branches` tells which later findings that loss cannot explain.
     """
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self.consumes = frozenset({*header.get("beyond", ()), "disk-lost", Recovered.F})
+    def __init__(self, header: Header) -> None:
+        self.consumes = frozenset({*header.beyond, "disk-lost", Recovered.F})
         #: The event in which all servers ran and agreed again.
         self.recovered: Event | None = None
         #: Whether a finding has shown that the loss of the quorum's disks had an effect.
@@ -65,7 +66,7 @@ class Catastrophes:
         #: The partitions that have lost records. Transactions and internal topics carry a loss to what
         #: clients see of other partitions, but not to the replication of those.
         self._partitions: set[str] = set()
-        self._may_spread = has_transactions(header)
+        self._may_spread = header.has_transactions
         #: node -> the last catastrophic fault that hit it
         self._hit: dict[int, str] = {}
         #: The nodes whose latest fault was catastrophic.

@@ -4,12 +4,13 @@ A finding is a violation unless a step says otherwise. Each step may overrule th
 """
 
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.policy.causes import CATASTROPHE, Cause, Reason
 from fencepost.checkers.policy.damage import Catastrophes, ForcedLosses
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 
 class Finding(NamedTuple):
@@ -38,8 +39,8 @@ class Decision(NamedTuple):
 class Policy:
     """Decides about the findings of one history. It must get the events of `consumes` before the checkers do."""
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self.accepts_losses_by_design: bool = header.get("excuses", True)
+    def __init__(self, header: Header) -> None:
+        self.accepts_losses_by_design: bool = header.excuses
         self.forced = ForcedLosses(header)
         self.catastrophes = Catastrophes(header)
         self.consumes = self.forced.consumes | self.catastrophes.consumes

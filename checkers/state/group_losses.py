@@ -7,24 +7,24 @@ partition, nor about a partition that a consumer of "billing" got at 12 s.
 
 import re
 from collections.abc import Callable
-from typing import Any
 from urllib.parse import unquote
 
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 
 #: A character within a name, in a record such as `billing=g3[m1:orders-0+orders-1]`.
 _IN_NAME = r"[^=/#\[\]():,+ ]"
 
 
-def loss_of_member(header: dict[str, Any], state: SharedState, group: str, since: Event, member: str) -> Cause:
+def loss_of_member(header: Header, state: SharedState, group: str, since: Event, member: str) -> Cause:
     """Return a loss of a record about the member's membership or assignment, which it learned of at `since`."""
     return _loss(header, state, group, since, lambda record: not _is_commit(record) and names(record, group, member))
 
 
-def loss_of_commit(header: dict[str, Any], state: SharedState, group: str, since: Event, partition: str) -> Cause:
+def loss_of_commit(header: Header, state: SharedState, group: str, since: Event, partition: str) -> Cause:
     """Return a loss of a committed offset of the partition, which a client relied on at `since`."""
     return _loss(header, state, group, since, lambda record: _is_commit(record) and names(record, group, partition))
 
@@ -33,10 +33,10 @@ def _is_commit(record: str) -> bool:
     return "/" in record.partition("=")[0]
 
 
-def _loss(header: dict[str, Any], state: SharedState, group: str, since: Event, is_hit: Callable[[str], bool]) -> Cause:
+def _loss(header: Header, state: SharedState, group: str, since: Event, is_hit: Callable[[str], bool]) -> Cause:
     """The response of a former coordinator can arrive until the client's request times out."""
     home = state.ledger.named.get(state.metadata.home(OFFSETS_TOPIC, group))
-    since_us = since.time_us - (header.get("recovery_us") or {}).get("clients", 0)
+    since_us = since.time_us - header.recovery_us.get("clients", 0)
     for loss in home.losses() if home is not None else ():
         if loss.start.event.time_us >= since_us and any(is_hit(entry.record) for entry in loss.entries):
             return loss.consequence()

@@ -10,7 +10,7 @@ election. Then it finds the cause (`loss_causes`), records the loss once, and no
 """
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Cause
@@ -29,6 +29,7 @@ from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.replica_state import ReplicaState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 
 class RecordLoss(NamedTuple):
@@ -46,7 +47,7 @@ class RecordLoss(NamedTuple):
 class Ledger(ReplicaState):
     """Takes each event after the metadata view. losses: those found since the last `drain`."""
 
-    def __init__(self, header: dict[str, Any], view: MetadataView, policy: Policy, voters_can_change: bool) -> None:
+    def __init__(self, header: Header, view: MetadataView, policy: Policy, voters_can_change: bool) -> None:
         super().__init__(header, view, voters_can_change)
         self._policy = policy
         self.losses: list[RecordLoss] = []

@@ -7,12 +7,12 @@ Generated faults never make a quorum forget. Without forced or catastrophic faul
 """
 
 from dataclasses import dataclass
-from typing import Any
 
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.core.rule import KRAFT
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
 
 #: The batches from the start of the log.
 Branch = list[ev.MetadataApplied]
@@ -30,13 +30,13 @@ class MetadataBranches(Consumer):
     agreed: the `recovered` at which all nodes were at the end of one branch, unless the log has forked since.
     """
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        if header.get("mode", KRAFT) != KRAFT or not (header.get("beyond") or header.get("asked")):
+    def __init__(self, header: Header) -> None:
+        if header.mode not in ("", KRAFT) or not (header.beyond or header.asked):
             self.consumes = frozenset()
         self.has_forked = False
         self.agreed: ev.Recovered | None = None
-        self._roles = {"controller": header.get("controllers") or (), "broker": header.get("brokers") or ()}
-        self._has_catastrophes, self._has_lost = bool(header.get("beyond")), False
+        self._roles = {"controller": header.controllers, "broker": header.brokers}
+        self._has_catastrophes, self._has_lost = bool(header.beyond), False
         #: The batch that was committed last, and the ends of the branches that were left.
         self._head: _Batch | None = None
         self._abandoned: list[_Batch] = []

@@ -21,6 +21,7 @@ from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.state.metadata_branches import MetadataBranches
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import group_partition
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import MetadataApplied, RecordFields
 
 NO_LEADER = -1
@@ -182,7 +183,7 @@ class MetadataView(Consumer):
     on_zookeeper: broker -> whether it registered with that quorum as a ZooKeeper-mode broker.
     """
 
-    def __init__(self, header: dict[str, Any], branches: MetadataBranches | None = None) -> None:
+    def __init__(self, header: Header, branches: MetadataBranches | None = None) -> None:
         self._branches = branches
         #: The changes of the last `metadata-applied` (None if there were none), and its new records.
         self.changes: Changes | None = None
@@ -202,7 +203,7 @@ class MetadataView(Consumer):
         self.unregistered: dict[int, Event] = {}
         self.is_migrated = False
         self.on_zookeeper: dict[int, bool] = {}
-        self._properties: dict[str, Any] = header.get("properties") or {}
+        self._properties = header.properties
         self._topic_names: dict[str, str] = {}
         self._topic_partitions: dict[str, dict[str, None]] = {}
         self._known_brokers: dict[int, None] = {}

@@ -16,6 +16,7 @@ from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedge
 from fencepost.checkers.state.replica_logs import DiskFault, LogEntry, ReplicaLog
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 
 class ContradictoryHistoryError(ValueError):
@@ -31,8 +32,8 @@ class ReplicaState(Consumer):
     metadata.
     """
 
-    def __init__(self, header: dict[str, Any], view: MetadataView, voters_can_change: bool) -> None:
-        voters = len(header.get("voters") or header.get("controllers") or ())
+    def __init__(self, header: Header, view: MetadataView, voters_can_change: bool) -> None:
+        voters = len(header.voters or header.controllers)
         #: If so, a voter whose disk was replaced no longer votes.
         self._voters_can_change = voters_can_change
         self.view = view
@@ -47,7 +48,7 @@ class ReplicaState(Consumer):
         self._batches: dict[tuple[LogEntry, int, str, int], list[LogEntry]] = {}
         self._last_event: Event | None = None
         self._last_partition: PartitionLedger
-        begins_on_zookeeper = header.get("mode") in ("zk", "migration")
+        begins_on_zookeeper = header.mode in ("zk", "migration")
         self.bounced_brokers = BouncedBrokers(self.view, self._hosted) if begins_on_zookeeper else None
 
     def of(self, event: Any) -> PartitionLedger:

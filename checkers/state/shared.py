@@ -1,7 +1,7 @@
 """The state that all checkers share. The suite updates it once for each event, before any checker gets that event."""
 
 from itertools import pairwise
-from typing import Any, NoReturn
+from typing import NoReturn
 
 from fencepost.checkers.core.routing import Consumer, Handler
 from fencepost.checkers.core.rule import KRAFT
@@ -20,6 +20,7 @@ from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INFO, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 
 
 class SharedState:
@@ -36,9 +37,9 @@ class SharedState:
     A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.
     """
 
-    def __init__(self, header: dict[str, Any], policy: Policy) -> None:
+    def __init__(self, header: Header, policy: Policy) -> None:
         self.policy = policy
-        self._has_zookeeper = header.get("mode", KRAFT) != KRAFT or bool(header.get("zookeepers"))
+        self._has_zookeeper = header.mode not in ("", KRAFT) or bool(header.zookeepers)
         self.timeline = Timeline(header)
         self.branches = MetadataBranches(header)
         self.metadata = MetadataView(header, self.branches)

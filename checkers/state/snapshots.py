@@ -5,13 +5,14 @@ They are snapshots of `ReplicaState` and `MetadataView`, which the rules read. S
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata, Registration
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.replica_state import ContradictoryHistoryError, ReplicaState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary.declaration import EMPTY
 
 _CHANGES = (ev.LogOpened, ev.LogAppend, ev.LogCompacted, ev.LogTruncate, ev.DiskLost, ev.ReplicaStopped)
@@ -64,7 +65,7 @@ class LogSnapshots:
 
     KINDS = (*_CHANGES, ev.LeaderStart, ev.FollowerStart, ev.HighWatermark)
 
-    def __init__(self, header: dict[str, Any]) -> None:
+    def __init__(self, header: Header) -> None:
         self._state = ReplicaState(header, MetadataView(header), voters_can_change=False)
 
     def after(self, logs: Logs, event: ev.ReplicaEvent | ev.DiskLost) -> Logs:
@@ -111,7 +112,7 @@ class MetadataSnapshots:
 
     KINDS = (ev.MetadataApplied, ev.MigrationStep)
 
-    def __init__(self, header: dict[str, Any], merge: Callable[[Event], Event | None] | None) -> None:
+    def __init__(self, header: Header, merge: Callable[[Event], Event | None] | None) -> None:
         self._view, self._merge = MetadataView(header), merge
 
     def after(self, metadata: Metadata, event: Event) -> Metadata:

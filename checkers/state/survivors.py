@@ -7,7 +7,6 @@ nothing about a partition with the replicas 1, 2 and 3.
 """
 
 from collections.abc import Iterable
-from typing import Any
 
 from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.policy.causes import MAJORITY_LOST, NO_CAUSE, NODE_MISSING, Cause
@@ -17,6 +16,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
+from fencepost.histories.header import Header
 
 #: internal topic -> the setting with its replication factor
 _FACTORS = {
@@ -37,7 +37,7 @@ class Survivors:
     unregistered: broker -> the event that unregistered it on request. A process registers only once.
     """
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         self._header, self._state = header, state
         timeline = state.timeline
         self.unregistered: dict[int, Event] = {
@@ -47,7 +47,7 @@ class Survivors:
             if not any(timeline.later(event.index, ev.NodeStarted, node=broker))
         }
         self.failed = state.faults.failed.union(self.unregistered)
-        self.brokers = self.among(dict.fromkeys((*(header.get("brokers") or ()), *state.metadata.brokers)))
+        self.brokers = self.among(dict.fromkeys((*header.brokers, *state.metadata.brokers)))
 
     def among(self, nodes: Iterable[int]) -> list[int]:
         """Return the surviving nodes among `nodes`."""
@@ -57,14 +57,14 @@ class Survivors:
         """Explain why there can be no controller. Without one, no broker can register or take over a partition."""
         voters = self._state.voters
         gone = self._state.faults.failed.union(voters.lost)
-        for members in (voters.in_force, self._header.get("zookeepers") or ()):
+        for members in (voters.in_force, self._header.zookeepers):
             if members and 2 * len(gone.intersection(members)) >= len(members):
                 return Cause(MAJORITY_LOST, f"No majority of the servers {list(members)} is left")
         return NO_CAUSE
 
     def not_created(self, topic: str, replicas: int) -> Cause:
         """Explain why a topic with this replication factor cannot be created."""
-        if self.failed.isdisjoint(self._header.get("brokers") or ()) or replicas <= len(self.brokers):
+        if self.failed.isdisjoint(self._header.brokers) or replicas <= len(self.brokers):
             return NO_CAUSE
         return Cause(NODE_MISSING, f"{topic} needs {replicas} replicas, and only the brokers {self.brokers} survive")
 
@@ -73,7 +73,7 @@ class Survivors:
         topic = topic_of(name)
         partitions = [one for other, one in self._state.metadata.partitions.items() if topic_of(other) == topic]
         failed = sorted(self.failed.intersection(replica for one in partitions for replica in one.replicas))
-        if self._header.get("mode") != ZK or not failed or not self._is_being_deleted(name):
+        if self._header.mode != ZK or not failed or not self._is_being_deleted(name):
             return NO_CAUSE
         return Cause(NODE_MISSING, f"The deletion of {topic} waits for its replicas on the failed brokers {failed}")
 
@@ -119,11 +119,11 @@ class Survivors:
         seen, setting = self._state.timeline.last(NOW, ev.LeaderSeen, key=place), self._state.metadata.setting
         is_state = place.startswith(TRANSACTIONS_TOPIC)
         minimum = ("transaction.state.log.min.isr", "2") if is_state else ("min.insync.replicas", "1")
-        wanted = int((self._header.get("topic_config") or {}).get(minimum[0]) or setting(topic_of(place), *minimum))
+        wanted = int(self._header.topic_config.get(minimum[0]) or setting(topic_of(place), *minimum))
         if seen is not None:
             failed, replicas = sorted(self.failed.intersection(seen.replicas)), len(seen.replicas)
         elif place in _FACTORS:
-            failed = sorted(self.failed.intersection(self._header.get("brokers") or ()))
+            failed = sorted(self.failed.intersection(self._header.brokers))
             replicas = int(setting(place, _FACTORS[place], "3"))
         else:
             return NO_CAUSE

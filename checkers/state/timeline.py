@@ -17,7 +17,7 @@ track something new, add it to a state in `roles.py`.
 
 from collections.abc import Callable, Sequence
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.state.event_index import NOW, EventIndex, Track
@@ -34,6 +34,7 @@ from fencepost.checkers.state.roles import (
 from fencepost.checkers.state.snapshots import Logs, LogSnapshots, Metadata, MetadataSnapshots
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 #: The roles of `successions` that are not a partition's.
 CONTROLLER, ENSEMBLE = "controller", "ZooKeeper's leader"
@@ -56,16 +57,16 @@ class Timeline(EventIndex):
     quorum: the nodes that can be controllers of the metadata quorum.
     """
 
-    def __init__(self, header: dict[str, Any], merge: Callable[[Event], Event | None] | None = None) -> None:
+    def __init__(self, header: Header, merge: Callable[[Event], Event | None] | None = None) -> None:
         super().__init__()
         self.header, self._merge = header, merge
-        self.quorum: tuple[int, ...] = tuple(header.get("controllers") or ())
+        self.quorum: tuple[int, ...] = tuple(header.controllers)
         self._nodes: dict[int, Track[Node]] = {}
         self._replicas: dict[str, Track[Replicas]] = {}
         self._logs: dict[str, Track[Logs]] = {}
 
     @staticmethod
-    def of(header: dict[str, Any], events: Sequence[Event]) -> "Timeline":
+    def of(header: Header, events: Sequence[Event]) -> "Timeline":
         """Return the timeline of a whole history."""
         timeline = Timeline(header)
         timeline.take_all(events)
@@ -96,7 +97,7 @@ class Timeline(EventIndex):
     @cached_property
     def controller(self) -> Track[Controller]:
         """The controller that is in charge."""
-        mode = self.header.get("mode")
+        mode = self.header.mode
         initial = Controller(mode in ("zk", "migration"), self.quorum if mode == "migration" else ())
         events = self.select((*CLAIM_EVENTS, ev.NodeStopped, ev.MigrationState, ev.MigrationStep))
         return Track(events, initial, Controller.after)
@@ -118,7 +119,7 @@ class Timeline(EventIndex):
     def voters(self, node: int | None, before: int = NOW) -> list[int]:
         """Return the voters of the metadata quorum, as a node knew them."""
         known = None if node is None else self.last(before, ev.RaftVoters, node=node)
-        return list(self.header.get("voters") or self.quorum) if known is None else [one[0] for one in known.voters]
+        return list(self.header.voters or self.quorum) if known is None else [one[0] for one in known.voters]
 
     def metadata_end(self, node: int, before: int = NOW) -> int:
         """Return the end offset of a node's metadata log."""

@@ -5,15 +5,14 @@ at offsets 4 and 6 of orders-0, and its next marker is ABORT at offset 9. Both r
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Any
 
-from fencepost.checkers.core.observations import has_transactions
 from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 COMMIT, ABORT = "COMMIT", "ABORT"
 #: An id that has expired is Dead.
@@ -114,8 +113,8 @@ class TransactionLogs(Consumer):
     appended: by entry. states: by transactional id, in the order of time. ids: producer id -> transactional id.
     """
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        if not has_transactions(header):
+    def __init__(self, header: Header, ledger: Ledger) -> None:
+        if not header.has_transactions:
             self.consumes = frozenset()
         self._ledger = ledger
         self.appended: dict[LogEntry, Appended] = {}

@@ -102,8 +102,7 @@ def _has_hit(state: SharedState, subject: Subject, partition: PartitionLedger, l
             return True
         if partition.topic == OFFSETS_TOPIC and subject.since < start.event.index and _has_moved(state, position, loss):
             return True
-    offered = state.timeline.header.get("observations")
-    if subject.ids and offered is not None and ev.TxnStateWritten.F not in offered:
+    if subject.ids and not state.timeline.header.offers(ev.TxnStateWritten.F):
         return True  # The history does not show what was written for an id.
     return any(
         each.partition is partition

@@ -5,13 +5,14 @@ them from one transaction to the next.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Generic, NamedTuple, TypeVar
 
-from fencepost.checkers.core.observations import has_transactions, polls_of
+from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 _E = TypeVar("_E", bound=Event, covariant=True)
 _Operation = ev.TransactionalOperation | ev.Produce | ev.Poll | ev.FinalRead | ev.FinalOffsets
@@ -82,8 +83,8 @@ class Transactions(Consumer):
     timed_out: the last `txn` or `init-transactions` that blocked its client until a timeout.
     """
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        if not has_transactions(header):
+    def __init__(self, header: Header) -> None:
+        if not header.has_transactions:
             self.consumes = frozenset()
         self.all: list[Transaction] = []
         self.writers: dict[str, Transaction] = {}

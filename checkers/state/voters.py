@@ -12,6 +12,7 @@ from typing import Any
 
 from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
 
 VOTERS = "raft-voters"
 
@@ -22,9 +23,9 @@ class VoterSets(Consumer):
     can_change: the voter set is stored in the log, and voters are identified by their directories.
     """
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self.can_change = VOTERS in (header.get("observations") or ())
-        self.known: tuple[int, ...] = tuple(header.get("voters") or header.get("controllers") or ())
+    def __init__(self, header: Header) -> None:
+        self.can_change = VOTERS in (header.observations or ())
+        self.known: tuple[int, ...] = tuple(header.voters or header.controllers)
         #: voter -> its log directory and address: for the last elected leader, and for each controller
         self._in_force: dict[int, list[Any]] = {voter: [] for voter in self.known}
         self._by_node: dict[int, dict[int, list[Any]]] = {}

@@ -1,11 +1,12 @@
 """Runs the checkers of one history together."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
+from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind
 from fencepost.checkers.core.findings import VALID, Result
-from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, ZK
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
@@ -14,37 +15,40 @@ from fencepost.checkers.kafka.migration.views import EventView, header_for_mode,
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import FAULT, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, OPERATIONS
 
 _OPERATIONS = frozenset({*OPERATIONS, *ENSEMBLE_OPERATIONS, *APPLICATION_OPERATIONS})
 
 
 class _Route:
-    """Where the events of one kind go, and how many there were.
+    """Where the events of one kind go.
 
+    first: the first of these events.
     handlers: in the order of their calls. owners: for each, a checker or the name of a part of the shared state.
     """
 
-    __slots__ = ("count", "handlers", "name", "owners")
+    __slots__ = ("first", "handlers", "owners")
 
-    def __init__(self, name: str, calls: list[tuple[BaseChecker | str, Handler]]) -> None:
-        self.name = name
+    def __init__(self, first: Event, calls: list[tuple[BaseChecker | str, Handler]]) -> None:
+        self.first = first
         self.handlers = [handler for _, handler in calls]
         self.owners = {handler: owner for owner, handler in calls}
-        self.count = 0
 
 
 class CheckerSet:
     """The checkers that the header calls for. One that raises ends as UNKNOWN, and the others go on.
 
+    data: the header.
     checkers: the classes to choose from.
     """
 
-    def __init__(self, header: dict[str, Any], checkers: Sequence[type[BaseChecker]] = CHECKERS) -> None:
+    def __init__(self, data: Mapping[str, Any], checkers: Sequence[type[BaseChecker]] = CHECKERS) -> None:
+        header = Header.of(data)
         self._policy = Policy(header)
         self._failure: str | None = None
-        target, mode = _target(header), header.get("mode")
+        target, mode = _target(header), header.mode
         kinds = [kind for kind in checkers if target in kind.targets]
         if mode != MIGRATION or target != Target.SIMULATION:
             self._groups = [_Group(header, mode, kinds, self._policy)]
@@ -97,7 +101,9 @@ class CheckerSet:
     def finish(self) -> list[Result]:
         """Return the result of each checker. Call it once, after the last event."""
         results = [result for group in self._groups for result in group.finish()]
-        return results if self._failure is None else [*results, _crashed("suite", self._failure)]
+        return (
+            results if self._failure is None else [*results, _crashed("suite", ClaimKind.COMPLETE_RUN, self._failure)]
+        )
 
     def release(self) -> None:
         """Free the checkers' state after `finish`. It has cycles, which the cycle collector frees much more slowly."""
@@ -110,8 +116,8 @@ class _Group:
 
     def __init__(
         self,
-        header: dict[str, Any],
-        mode: str | None,
+        header: Header,
+        mode: str,
         kinds: Iterable[type[BaseChecker]],
         policy: Policy,
         event_view: EventView | None = None,
@@ -121,7 +127,15 @@ class _Group:
         self._suffix = suffix
         self._state = SharedState(header, policy)
         self._kinds = [kind for kind in kinds if kind.is_wanted(header)]
-        self._checkers = {kind: kind(header, self._state) for kind in self._kinds if _has_rules_for(kind, mode)}
+        self._checkers: dict[type[BaseChecker], BaseChecker] = {}
+        #: The checkers whose constructors have raised.
+        self._unstarted: dict[type[BaseChecker], str] = {}
+        for kind in self._kinds:
+            try:
+                if _has_rules_for(kind, mode):
+                    self._checkers[kind] = kind(header, self._state)
+            except Exception as error:  # A broken checker must not hide what the others find.
+                self._unstarted[kind] = f"it failed at the start: {type(error).__name__}: {error}"
         self.active = list(self._checkers.values())
         self._failures: dict[BaseChecker, str] = {}
         #: The routes in use, by whether an event has a process and a node, its type and its name.
@@ -135,7 +149,6 @@ class _Group:
                 self._consumers[name].append(checker)
         self._has_unselective = any(checker.consumes is None for checker in self.active)
         self._with_before = {checker for checker in self.active if type(checker).before is not BaseChecker.before}
-        self._counts: dict[str, int] = {}
 
     def feed(self, events: Iterable[Event], until: Collection[str] = ()) -> Event | None:
         """Pass on the events. Stop at one whose name is in `until`, and return it instead."""
@@ -148,11 +161,10 @@ class _Group:
                 route = by_type[event.type][event.f]
             except KeyError:
                 route = by_type.setdefault(event.type, {})[event.f] = self._route(event)
-            route.count += 1
             for handler in route.handlers:
                 try:
                     handler(event)
-                except Exception as error:  # A broken checker must not hide what the others find.
+                except Exception as error:  # As in the constructor.
                     self._fail(route.owners[handler], _failure_at(event, error))
         return None
 
@@ -177,7 +189,7 @@ class _Group:
                 handler = checker.feed
             if handler is not None:
                 calls.append((checker, handler))
-        self._all_routes.append(_Route(name, calls))
+        self._all_routes.append(_Route(event, calls))
         return self._all_routes[-1]
 
     def _fail(self, owner: BaseChecker | str, failure: str) -> None:
@@ -189,8 +201,6 @@ class _Group:
             routes.clear()
 
     def finish(self) -> list[Result]:
-        for route in self._all_routes:
-            self._counts[route.name] = self._counts.get(route.name, 0) + route.count
         results = [self._result(kind) for kind in self._kinds]
         for result in results:
             result.checker += self._suffix
@@ -202,33 +212,42 @@ class _Group:
 
     def _result(self, kind: type[BaseChecker]) -> Result:
         checker = self._checkers.get(kind)
+        if kind in self._unstarted:
+            return _crashed(kind.name, kind.claim, self._unstarted[kind])
         if checker is None:
             return Result(kind.name, is_applicable=False)
         failure = self._failures.get(checker)
         if failure is None:
             try:
-                return self._with_evidence(checker, checker.finish())
-            except Exception as error:  # As above.
+                return self._audited(checker, checker.finish())
+            except Exception as error:  # As in the constructor.
                 failure = f"it failed at the end: {type(error).__name__}: {error}"
-        result = _crashed(checker.name, failure)
+        result = _crashed(checker.name, checker.claim, failure)
         result.violations, result.excused = checker.violations, checker.excused
         return result
 
-    def _with_evidence(self, checker: BaseChecker, result: Result) -> Result:
-        """Count the events that the checker read. One that saw none of its events has checked nothing."""
+    def _audited(self, checker: BaseChecker, result: Result) -> Result:
+        """Leave a claim open if a check of it was due and is missing. A checker without events is not applicable."""
+        seen = [route.first for route in self._all_routes]
         consumed = checker.consumes or frozenset()
         wanted = checker.needs.union(consumed.intersection(_OPERATIONS)) or consumed
-        if result.verdict == VALID and wanted and wanted.isdisjoint(self._counts):
+        if result.verdict == VALID and wanted and wanted.isdisjoint(event.f for event in seen):
             result.is_applicable = False
-            result.notes.append(f"nothing to check: the history has no {' and no '.join(sorted(wanted)[:3])}")
-        if checker.rules:
-            names = self._counts.keys() if checker.consumes is None else self._counts.keys() & consumed
-            result.events_checked = sum(map(self._counts.__getitem__, names))
+        if checker.is_applicable:
+            completed = [event for event in seen if event.process is None or event.type == OK]
+            for rule, kinds in checker.due.items():
+                cause = next((event for event in completed if isinstance(event, kinds)), None)
+                if cause is not None and not checker.checks_of(rule):
+                    missing = f"{rule.name} was never checked, although event {cause.index} ({cause.f}) calls for it"
+                    checker.claim_of(rule).leave_open(Gap(GapKind.UNSETTLED, missing))
+            # The conclusion waives a claim without comparisons only if a checker of it has run to its end.
+            checker.claims.setdefault(ClaimId(checker.claim), Claim(checker.claim))
+        result.claims = list(checker.claims.values())
         return result
 
 
 def run_checkers(
-    header: dict[str, Any], events: Iterable[Event], checkers: Sequence[type[BaseChecker]] = CHECKERS
+    header: Mapping[str, Any], events: Iterable[Event], checkers: Sequence[type[BaseChecker]] = CHECKERS
 ) -> list[Result]:
     """Check a whole history, and return the result of every checker."""
     suite = CheckerSet(header, checkers)
@@ -238,13 +257,13 @@ def run_checkers(
     return results
 
 
-def _target(header: dict[str, Any]) -> Target:
-    if header.get("mode") == ENSEMBLE:
+def _target(header: Header) -> Target:
+    if header.mode == ENSEMBLE:
         return Target.REAL_ZOOKEEPER
-    return Target.REAL_KAFKA if header.get("target") == "kafka" else Target.SIMULATION
+    return Target.REAL_KAFKA if header.is_real_kafka else Target.SIMULATION
 
 
-def _has_rules_for(kind: type[BaseChecker], mode: str | None) -> bool:
+def _has_rules_for(kind: type[BaseChecker], mode: str) -> bool:
     """If the mode is not known, every rule is checked."""
     return mode not in KAFKA_MODES or not kind.rules or any(mode in rule.modes for rule in kind.rules)
 
@@ -253,11 +272,6 @@ def _failure_at(event: Event, error: Exception) -> str:
     return f"failed at event {event.index} ({event.f}): {type(error).__name__}: {error}"
 
 
-def _crashed(checker: str, failure: str) -> Result:
-    return Result(
-        checker,
-        notes=[f"checker {checker}: {failure}"],
-        gaps=[failure],
-        crashed=True,
-        gap_kinds={failure: GapKind.CRASH},
-    )
+def _crashed(checker: str, kind: ClaimKind, failure: str) -> Result:
+    claim = Claim(kind, gaps=[Gap(GapKind.CRASH, failure)])
+    return Result(checker, notes=[f"checker {checker}: {failure}"], claims=[claim], crashed=True)

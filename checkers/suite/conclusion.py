@@ -1,58 +1,85 @@
-"""The verdict on a run, simulated, stored or real, from the results of its checkers."""
+"""The verdict on a run, simulated, stored or real: its claims, as its checkers have settled them."""
 
-from collections.abc import Iterable, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
-from fencepost.checkers.core.decision import INVALID, Evidence, decide
+from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims, Status
+from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.kafka.application.checker import Application
+from fencepost.checkers.kafka.client_library.checker import ClientLibrary
+from fencepost.checkers.policy.causes import NOTHING_TO_COMPARE
+from fencepost.checkers.suite.accounts import audit, count_challenges
+from fencepost.checkers.suite.completeness import check_completeness
+from fencepost.checkers.suite.requested import requested_claims
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import Injected
+from fencepost.histories.header import Header
 
-#: The gap of a run whose schedule has faults of which none was injected. Among many generated runs such a run is left
-#: out, because the others have tested the cluster.
-NO_FAULT_INJECTED = "no fault of the schedule was injected, so the run says nothing about faults"
-
-
-class Conclusion(NamedTuple):
-    """A verdict and what it rests on. gaps: the `reasons` of the evidence, with their kinds."""
-
-    verdict: str
-    evidence: Evidence
-    gaps: Sequence[Gap] = ()
+#: The checkers of the user's program. Their gaps speak of it, and so need no checker's name before them.
+OWN_CHECKERS = (Application.name, ClientLibrary.name)
+#: Whether these get anything to compare depends on what happens in the run.
+_MAY_BE_IDLE = (ClaimKind.TRANSACTIONS, ClaimKind.CONSUMER_GROUPS, ClaimKind.RECOVERY)
 
 
 def conclude(
-    header: dict[str, Any], events: Sequence[Event], results: Sequence[Result], gaps: Iterable[Gap] = ()
+    data: Mapping[str, Any], events: Sequence[Event], results: Sequence[Result], gaps: Iterable[Gap] = ()
 ) -> Conclusion:
-    """The verdict on a history that the checkers have read.
+    """Return the verdict on a history that the checkers have read.
 
-    The evidence counts, for each checker that had something to check, the events that it read.
+    data: its header.
     gaps: what the caller knows against VALID, such as a crash of the model or a history without its end.
     """
-    evidence = Evidence()
-    kinds = {gap.message: gap.kind for gap in gaps}
+    header, claims = Header.of(data), Claims()
+    whole = claims[ClaimId(ClaimKind.COMPLETE_RUN)]
+    for gap in gaps:
+        whole.leave_open(gap)
+    try:
+        requested = requested_claims(header)
+    except (TypeError, ValueError) as error:
+        requested = []
+        whole.leave_open(Gap(GapKind.DAMAGED, f"the claims in the history's header cannot be read: {error}"))
     for result in results:
-        kinds |= {f"{result.checker}: {gap}": result.gap_kinds.get(gap, GapKind.NOT_CHECKED) for gap in result.gaps}
-        evidence.leave_out("expected losses", max(len(result.excused), sum(result.expected_counts.values())))
-        for (rule, reason), number in result.unchecked.items():
-            evidence.leave_out(f"checks of {rule} ({reason})", number)
-        if result.is_applicable:
-            evidence.check(f"events for {result.checker}", result.events_checked)
+        claims.add(_with_name(result.checker, claim) for claim in result.claims)
+    by_kind: dict[str, list[Event]] = {}
+    for event in events:
+        by_kind.setdefault(event.f, []).append(event)
+    try:
+        check_completeness(header, by_kind, whole)
+        audit(header, by_kind, claims)
+        _close(header, requested, claims)
+        count_challenges(by_kind, claims)
+    except Exception as error:  # An event lacks a field. The violations that the checkers have found still count.
+        whole.leave_open(Gap(GapKind.CRASH, f"the claims could not be settled: {type(error).__name__}: {error}"))
+    return Conclusion.of(claims.in_order(), sum(not result.is_applicable for result in results))
+
+
+def _with_name(checker: str, claim: Claim) -> Claim:
+    """Return a copy of a checker's claim in which the gaps begin with the checker's name."""
+    named = Claim(*claim.id)
+    named.add(claim)
+    if checker not in OWN_CHECKERS:
+        named.gaps = [
+            gap if gap.kind == GapKind.NO_FAULT else Gap(gap.kind, f"{checker}: {gap.message}") for gap in claim.gaps
+        ]
+    return named
+
+
+def _close(header: Header, requested: Sequence[ClaimId], claims: Claims) -> None:
+    """Deal with the claims for which nothing was compared: drop, waive or leave open each."""
+    for one in dict.fromkeys([*claims, *requested]):
+        has_checker, claim = one in claims, claims[one]
+        if claim.status != Status.OPEN or claim.gaps:
+            continue
+        if one not in requested:
+            del claims[one]
+        elif has_checker and _may_be_idle(header, one):
+            claim.waive(NOTHING_TO_COMPARE.name)
         else:
-            evidence.leave_out("checkers with nothing to check")
-    injected = injected_faults(events)
-    scheduled = header.get("scheduled_faults", 0)
-    evidence.leave_out("faults that were not injected", max(0, scheduled - len(injected)))
-    violated = any(result.verdict == INVALID for result in results)
-    if scheduled and not injected and not violated and not kinds:
-        kinds[NO_FAULT_INJECTED] = GapKind.FAULT_MISSED
-    evidence.gap(*kinds)
-    typed = [Gap(kinds.get(reason, GapKind.NOT_CHECKED), reason) for reason in evidence.reasons]
-    return Conclusion(decide(violated, evidence), evidence, typed)
+            claim.leave_open(Gap(GapKind.UNSETTLED, f'nothing was compared for the claim "{claim.title}"'))
 
 
-def injected_faults(events: Iterable[Event]) -> set[int]:
-    """The places, in the schedule, of the faults that were injected."""
-    faults = (event for event in events if isinstance(event, Injected) and event.error is None)
-    return {fault.fault for fault in faults if fault.fault is not None}
+def _may_be_idle(header: Header, claim: ClaimId) -> bool:
+    """Real brokers show an election or a stale request only if a fault causes one while they are observed."""
+    is_by_chance = header.is_real_kafka and claim.kind in (ClaimKind.SINGLE_CONTROLLER, ClaimKind.EPOCH_FENCING)
+    return not claim.subject and (claim.kind in _MAY_BE_IDLE or is_by_chance)

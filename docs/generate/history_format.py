@@ -24,6 +24,8 @@ from fencepost.histories.vocabulary.declaration import Declared, Field
 _JSON_TYPES = {NoneType: "null", Any: "any", int: "integer", str: "string", bool: "boolean"}
 _HEADER = """\
 - `format`; `mode`, `seed`, `profile` as in the spec.
+- `claims`: the kind and the subject of each [claim](verdicts.md#what-valid-means). A header that has them must have
+  every field for its kind of run.
 - `controllers`, `brokers`, `voters`, `clients`, `zookeepers`: node ids.
 - `properties`, `topic_config`: the configuration in Kafka's names and units.
 - `timing`: its timeouts in microseconds.
@@ -35,10 +37,12 @@ _HEADER = """\
 - `observations`: those that can occur. A checker applies only if its inputs are among them.
 - `excuses`: whether expected losses are tolerated.
 - `recovery_us`: the time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
-  Without it, recovery during faults is not checked.
 - `api_timeout_us`: the clients' read timeout.
 - `scheduled_faults`, `scheduled_operations`: their numbers. A valid run begins at least one of each.
 - `has_final_reads`: a valid run begins at least one.
+- `final_reads`, `final_offsets`: the partitions, and the offsets of each group, that clients will read at the end.
+- `operations`: the kinds in the workload. `begun_operations` has how many of each the clients began.
+- `named_faults`: the kinds that a valid run must inject. `fired_faults` has the positions of those whose time came.
 - `requested_faults`: the positions of the faults that a valid run must inject.
 - `until_points`: the position and the point of each hand-written fault with an `until`.
 - `asked_operations`: what [hand-written operations](operations.md#operations-that-test-nothing) must test.

@@ -6,7 +6,7 @@ from docs.generate.markdown import body, page
 from docs.generate.rule_notes import Note, all_notes
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, WITH_QUORUM, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import Target
-from fencepost.checkers.policy.causes import REASONS
+from fencepost.checkers.policy.causes import REASONS, WAIVERS
 from fencepost.checkers.policy.policy import STEPS
 from fencepost.checkers.suite.registry import CHECKERS, RULES
 
@@ -48,6 +48,8 @@ def render() -> str:
         "and a check that it prevents is counted as not checked. "
         "The known reasons are these. Kafka accepts those with \\* by design.",
         "\n".join(f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS),
+        "These reasons only waive a [claim](verdicts.md#what-valid-means) or a part of it:",
+        "\n".join(f"- `{reason.name}`: {reason.description}" for reason in WAIVERS),
     )
 
 

@@ -7,7 +7,7 @@ from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.record_rules import ACKED
 from fencepost.checkers.kafka.replication.committed_records import COMPLETENESS, NOWHERE
-from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.advice.layout import layout_of
 from fencepost.harness.advice.outcome import DataLoss, FailureOutcome
 from fencepost.harness.advice.scenario_run import reduced
@@ -49,7 +49,7 @@ def check_run(spec: RunSpec) -> FailureOutcome:
     ]
     messages = {violation.rule: violation.message for violation in reversed(violations)}
     rule = next((rule for rule in _LOSS_RULES if rule in messages), None)
-    gaps = [gap.message for gap in result.gaps if gap.kind is not GapKind.FAULT_MISSED]
+    gaps = [gap.message for gap in result.gaps if gap.kind.reported is not GapKind.FAULT_MISSED]
     is_set_aside = not violations and not gaps and not injected_faults(result.events)
     evidence = Evidence(gaps=[f"in a run with random faults, {gap}" for gap in gaps])
     if is_set_aside:

@@ -10,12 +10,13 @@ from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 
-def state_at(header: dict[str, Any], events: Sequence[Event]) -> dict[str, Any]:
+def state_at(header: Header, events: Sequence[Event]) -> dict[str, Any]:
     """Return the state of every server after these events."""
     timeline = Timeline.of(header, events)
-    servers = sorted(node for kind in ("brokers", "controllers", "zookeepers") for node in header.get(kind) or ())
+    servers = sorted(header.servers)
     return {"nodes": {str(node): _server(timeline, node) for node in servers}}
 
 

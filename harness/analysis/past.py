@@ -1,6 +1,7 @@
 """A finished history for those who explain it: its timeline, and the words for its nodes and faults."""
 
 from collections.abc import Sequence
+from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
@@ -10,6 +11,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.header import Header
 from fencepost.nemesis.kinds import KINDS
 
 #: The weights of remarks: background, something unusual, and something that contradicts the state of the cluster.
@@ -50,6 +52,18 @@ _ABOUT_BROKER = (
 _STOPS = Trait.PAUSES_PROCESS | Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 
 
+class RemarkKind(Enum):
+    """What a remark says, as far as code depends on that."""
+
+    OTHER = auto()
+    #: A node acted as the controller although it had a successor.
+    DEPOSED = auto()
+    #: A request failed again and again.
+    RETRIED = auto()
+    #: A request had another epoch than the node.
+    OTHER_EPOCH = auto()
+
+
 class Remark(NamedTuple):
     """A sentence about the circumstances of an event, and how much it speaks for the event being a cause.
 
@@ -59,13 +73,14 @@ class Remark(NamedTuple):
     weight: int
     words: str
     cites: Event | None = None
+    kind: RemarkKind = RemarkKind.OTHER
 
 
 class Past(Timeline):
     """The timeline of a whole history. end_us: the time of its last event. session_owners: by ZooKeeper session."""
 
-    def __init__(self, header: dict[str, Any], events: Sequence[Event]) -> None:
-        super().__init__(header, MergedMetadataLog(header) if header.get("mode") == "migration" else None)
+    def __init__(self, header: Header, events: Sequence[Event]) -> None:
+        super().__init__(header, MergedMetadataLog(header) if header.mode == "migration" else None)
         self.take_all(events)
         self.events = events
         self.end_us = max((event.time_us for event in events), default=0)
@@ -74,7 +89,7 @@ class Past(Timeline):
 
     def node_of(self, event: Event) -> int | None:
         """Return the node of an event; for an operation, that of its client."""
-        clients = self.header.get("clients")
+        clients = self.header.clients
         return clients[event.process % len(clients)] if clients and event.process is not None else event.node
 
     def deletion(self, topic_id: str | None, before: int) -> Event | None:

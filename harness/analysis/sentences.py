@@ -14,6 +14,7 @@ from fencepost.harness.text.words import NodeNames, joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.model.broker.partition_core import record_names
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
@@ -226,7 +227,7 @@ def without_topic_ids(text: str) -> str:
     return re.sub("@[0-9a-f]{16}", "", text)
 
 
-def fenced_requests(header: dict[str, Any], events: Sequence[Event]) -> list[str]:
+def fenced_requests(header: Header, events: Sequence[Event]) -> list[str]:
     """Return one sentence for each request of a ZooKeeper-mode controller that a broker fenced."""
     names, lines = NodeNames(header), []
     for event in events:

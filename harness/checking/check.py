@@ -17,7 +17,8 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.budget import Budget, Exhausted
-from fencepost.checkers.core.decision import Evidence, decide
+from fencepost.checkers.core.claims import ClaimId, ClaimKind
+from fencepost.checkers.core.decision import Evidence, verdict_of
 from fencepost.checkers.core.findings import INVALID
 from fencepost.checkers.linearizability import compiled
 from fencepost.checkers.linearizability.check import Engine, linearizable
@@ -175,10 +176,13 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
         data["words"] = "\n".join(map(printable, reasons))
     printed = data["words"].splitlines()
     notes = [note for note in reasons if ended or printable(note) not in printed] + reading.notes + data["notes"]
+    violations = max(1, len(data["violations"])) if outcome.violated else 0
+    claim = evidence.as_claim(ClaimId(ClaimKind.CONSISTENCY, request.model), violations)
     return {
-        "verdict": decide(outcome.violated, evidence),
+        "verdict": verdict_of([claim]),
         **data,
         "notes": [*dict.fromkeys(notes)],
+        "claims": [claim.to_json()],
         "evidence": {**evidence.to_json(), "gaps": reasons},
     }
 

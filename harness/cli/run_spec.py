@@ -79,7 +79,11 @@ class RunOptions(NamedTuple):
     @property
     def warnings(self) -> list[str]:
         """A line for each property that is not modelled but could change the verdict."""
-        return [f"{name}: {effect}; this may matter, and is not modelled" for name, effect in self.may_decide.items()]
+        return [self.warning_of(name) for name in self.may_decide]
+
+    def warning_of(self, name: str) -> str:
+        """Return the line of `warnings` for one name of `may_decide`."""
+        return f"{name}: {self.may_decide[name]}; this may matter, and is not modelled"
 
     @property
     def caveats(self) -> list[str]:

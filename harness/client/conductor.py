@@ -21,6 +21,7 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import FAULT
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import DriverExit, DriverNonsense, Injected
 from fencepost.model.broker.partition import Partition
 from fencepost.model.kernel.randomness import Stream
@@ -50,8 +51,9 @@ class Conductor:
         # What the partitions allow now, before any fault.
         can_fail_over = all(len(one.replicas) > one.effective_min_isr() for one in self._leaders().values())
         self._facts = replace(facts, serving=self._serving, can_fail_over=can_fail_over)
-        header = {**execution.header, "application": running_facts(execution, course, self._healed_us)}
-        header["client"] = asdict(self._facts)
+        header = execution.header.updated(
+            Header(application=running_facts(execution, course, self._healed_us), client=asdict(self._facts))
+        )
         self._reports = Reports(header, SharedState(header, Policy(header)))
         draw = Stream(seed, "the broker that stays down")
         self._victim, self._how = draw.choice(list(execution.cluster.brokers)), draw.choice(("kill", "shutdown"))
@@ -96,7 +98,7 @@ class Conductor:
         self._events = len(execution.recorder.events)
         if not self._serving or self._serving[-1][1] != self._has_replicas(spare=0):
             self._serving.append((now_us, self._has_replicas(spare=0)))
-        execution.header["client"] = asdict(replace(self._facts, checked_us=now_us))
+        execution.header.client = asdict(replace(self._facts, checked_us=now_us))
         if any(one.nonsense or one.crash for one in reports.instances):
             return True
         if not all(one.alive_us for one in reports.instances):
@@ -144,7 +146,7 @@ class Conductor:
         """After other faults, the cluster may be unable to do without the broker that the seed has left down."""
         since_us, wire = max(self._faults_end_us(), self._serving[-1][0], *self._healed_us), self._reports.wire
         self.words = "waiting for the faults to end" if since_us > now_us else "waiting for the cluster to recover"
-        is_generated = not self._execution.header.get("requested_faults")
+        is_generated = not self._execution.header.requested_faults
         is_long = is_generated and since_us > now_us > self._began_us + _MOST_FAULTS_US
         if not self._healed_us and (is_long or now_us - since_us > WORK_US):
             return self._heal()

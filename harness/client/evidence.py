@@ -17,6 +17,7 @@ from fencepost.harness.client.transcript import CLOSED, Exchange
 from fencepost.harness.runs.run import step_fields
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import (
     AppAssignment,
@@ -69,7 +70,7 @@ class Summary(NamedTuple):
 class Evidence:
     """The evidence in one run."""
 
-    def __init__(self, header: dict[str, Any], events: Sequence[Event], exchanges: Sequence[Exchange]) -> None:
+    def __init__(self, header: Header, events: Sequence[Event], exchanges: Sequence[Exchange]) -> None:
         self._facts, self._events, self._exchanges = ClientFacts.of(header), events, exchanges
         self._past = Past(header, events)
 

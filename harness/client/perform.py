@@ -10,7 +10,6 @@ from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES, Role
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
-from fencepost.harness.application.results.summary import without_checker
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.feed import Feeder
 from fencepost.harness.application.running.plan import Feed, Plan, Run
@@ -155,6 +154,6 @@ def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResu
     result.data["extra"] = outcomes_of(result.run)
     result.data |= Table([result.data["extra"]]).to_data()
     # What a library logs under faults says little, unless the driver has failed.
-    failures = [without_checker(gap.message) for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
+    failures = [gap.message for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
     result.data["application"] |= {"failures": failures} if failures else {"output": []}
     return result

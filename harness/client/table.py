@@ -22,7 +22,7 @@ def outcomes_of(run: RunResult) -> dict[str, Any]:
     facts, own = ClientFacts.of(run.header), next(one for one in run.results if one.checker == ClientLibrary.name)
     return {
         "library": {"name": facts.library, "version": facts.version, "unsupported": list(facts.unsupported)},
-        "violated": [] if own.crashed else list(own.counts),
+        "violated": list(own.counts),
         "compared": own.compared,
         "not_applicable": {rule.name: why for rule in GUARANTEES if (why := facts.lack(rule))},
     }
@@ -88,7 +88,9 @@ class Table:
 def _role_words(rows: Sequence[Row]) -> str:
     """Return "4 of 6 guarantees held; not checked: SendOrder; 1 not applicable"."""
     results = [row.result for row in rows]
-    words = [f"{results.count(HELD)} of {len(rows)} guarantees held"]
+    compared = sum(row.compared for row in rows if row.result == HELD)
+    effort = f" in {count(compared, 'comparison')}" if compared else ""
+    words = [f"{results.count(HELD)} of {len(rows)} guarantees held{effort}"]
     words += [f"{row.rule} {row.words}" for row in rows if row.violated]
     if unchecked := [row.rule for row in rows if row.result == NOT_CHECKED]:
         words.append(f"not checked: {', '.join(unchecked) if len(unchecked) <= _MOST_NAMED else len(unchecked)}")

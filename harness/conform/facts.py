@@ -22,6 +22,7 @@ from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.protocol import errors
 
@@ -100,7 +101,7 @@ def roles_in(events: Sequence[Event]) -> Roles:
     """Return the observed holders of each role."""
     return {
         role: _seen([(event.time_us, event.node) for event in takeovers])
-        for role, takeovers in Timeline.of({}, events).successions().items()
+        for role, takeovers in Timeline.of(Header(), events).successions().items()
         if role in (CONTROLLER, ENSEMBLE) or role.rpartition("-")[0] in _TOPICS
     }
 

@@ -27,6 +27,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, SPEC, read_json, run_file
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
@@ -54,7 +55,7 @@ class RealRun:
     spec: for the model; its seed is to be replaced.
     """
 
-    header: dict[str, Any]
+    header: Header
     events: list[Event]
     faults: list[ev.Injected]
     spec: RunSpec
@@ -73,11 +74,11 @@ def read_real_run(run_directory: Path) -> RealRun:
         )
     history = read_history(run_file(run_directory, HISTORY))
     header = history.header
-    if "properties" not in header:
+    if not header.properties:
         raise InputError(
             f"{run_directory}: a run on an existing cluster; its settings are not known, so the model cannot repeat it"
         )
-    if {"workload", "consumer_properties"} & header.keys():
+    if header.has_transactions or header.consumer_properties:
         raise InputError(
             f"{run_directory}: its clients were librdkafka's, and the model's follow Java's; give a run "
             "without --workload, --consumer-property and --flaw"
@@ -90,26 +91,26 @@ def read_real_run(run_directory: Path) -> RealRun:
     roles, downtime = roles_in(history.events), downtimes(history.events)
     spec = RunSpec(
         seed=0,
-        mode=str(header.get("mode")),
+        mode=str(header.mode),
         profile=AS_CONFIGURED,
         shape=_shape(header),
         duration_us=heal.time_us + STARTED_US,
-        properties=known(header["properties"], modelled_fields()),
-        topic_config=header.get("topic_config", {}),
-        zookeeper_properties=known(CONFIGURATION, zookeeper_fields()) if header.get("mode") == "zk" else {},
-        producer_properties={**CLIENTS, **known(header.get("producer_properties", {}), client_fields())},
+        properties=known(header.properties, modelled_fields()),
+        topic_config=dict(header.topic_config),
+        zookeeper_properties=known(CONFIGURATION, zookeeper_fields()) if header.mode == "zk" else {},
+        producer_properties={**CLIENTS, **known(header.producer_properties, client_fields())},
         consumer_properties=CLIENTS,
         faults=[_as_injected(faults[at], event, header, roles, downtime).to_data() for at, event in injected.items()],
-        workload=_workload(history.events, len(header["clients"]), heal.time_us),
+        workload=_workload(history.events, len(header.clients), heal.time_us),
     )
     check_spec(spec, str(run_directory))
     return RealRun(header, history.events, list(injected.values()), spec)
 
 
-def _shape(header: dict[str, Any]) -> Shape:
-    controllers, brokers, zookeepers = header["controllers"], header["brokers"], header["zookeepers"]
+def _shape(header: Header) -> Shape:
+    controllers, brokers, zookeepers = header.controllers, header.brokers, header.zookeepers
     is_combined = bool({*controllers} & {*brokers})
-    return Shape(len(controllers) or 3, len(brokers), len(header["clients"]), is_combined, len(zookeepers) or 3)
+    return Shape(len(controllers) or 3, len(brokers), len(header.clients), is_combined, len(zookeepers) or 3)
 
 
 # --- faults -----------------------------------------------------------------------------------------------------------
@@ -124,9 +125,7 @@ def _attempted_faults(events: Iterable[Event], faults: int) -> dict[int, ev.Inje
     return first
 
 
-def _as_injected(
-    fault: Fault, event: ev.Injected, header: dict[str, Any], roles: Roles, downtime: Iterable[Downtime]
-) -> Fault:
+def _as_injected(fault: Fault, event: ev.Injected, header: Header, roles: Roles, downtime: Iterable[Downtime]) -> Fault:
     """Return the fault with the time, target and duration that it really had."""
     draws = event.fault if fault.draws is None else fault.draws
     target = fault.target
@@ -142,7 +141,7 @@ def _as_injected(
 
 def downtimes(events: Sequence[Event]) -> list[Downtime]:
     """Return the downtime of each server that was restarted."""
-    timeline, found = Timeline.of({}, events), dict[int, Downtime]()
+    timeline, found = Timeline.of(Header(), events), dict[int, Downtime]()
     for answer in timeline.all(ev.LeaderSeen, ev.RaftState, ev.ZkState):
         node = answer.told_by if isinstance(answer, ev.LeaderSeen) else answer.node
         state = timeline.node(node).at(answer.index)
@@ -151,7 +150,7 @@ def downtimes(events: Sequence[Event]) -> list[Downtime]:
     return list(found.values())
 
 
-def _role_of(node: int, time_us: int, header: dict[str, Any], roles: Roles) -> dict[str, Any]:
+def _role_of(node: int, time_us: int, header: Header, roles: Roles) -> dict[str, Any]:
     """Return a target for the role that the node had at that time."""
     had = [role for role, holders in roles.items() if holder_at(holders, time_us) == node]
     if CONTROLLER in had:
@@ -160,9 +159,9 @@ def _role_of(node: int, time_us: int, header: dict[str, Any], roles: Roles) -> d
         return {"role": "zookeeper-leader"}
     if had:
         return {"role": "leader", "partition": min(had)}
-    if node in header["zookeepers"]:
+    if node in header.zookeepers:
         return {"role": "zookeeper-follower"}
-    if node in header["controllers"] and node not in header["brokers"]:
+    if node in header.controllers and node not in header.brokers:
         return {"role": "standby-controller"}
     return {"role": "node", "id": node}
 

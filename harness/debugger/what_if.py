@@ -7,7 +7,7 @@ some timeouts, stays in effect until that process restarts.
 from collections.abc import Sequence
 from dataclasses import fields, replace
 from itertools import zip_longest
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.runs.run import check_events
@@ -16,6 +16,7 @@ from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.header import Header
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.model.configuration.known import modelled_fields
 
@@ -53,7 +54,7 @@ def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: Pro
     for old, new in ((copy.cluster.config, config.kafka), (copy.cluster.clients[0].config, config.client)):
         for each in fields(old):
             object.__setattr__(old, each.name, getattr(new, each.name))
-    return _run_to_end(run, time_us, copy, {**copy.header, "properties": config.properties}, watch)
+    return _run_to_end(run, time_us, copy, copy.header.updated(Header(properties=config.properties)), watch)
 
 
 def _copy(run: StoredRun, time_us: int) -> Execution:
@@ -62,9 +63,7 @@ def _copy(run: StoredRun, time_us: int) -> Execution:
     return copy
 
 
-def _run_to_end(
-    run: StoredRun, time_us: int, copy: Execution, header: dict[str, Any], watch: ProgressListener
-) -> WhatIfResult:
+def _run_to_end(run: StoredRun, time_us: int, copy: Execution, header: Header, watch: ProgressListener) -> WhatIfResult:
     copy.with_progress(watch).run_to_end()
     events = copy.recorder.events
     found = [violation for result in check_events(header, events, watch) for violation in result.violations]

@@ -28,7 +28,7 @@ def node_lanes(past: Past) -> list[dict[str, Any]]:
     epoch: what its epochs are called; empty for a broker that only observes the quorum.
     conditions: spans with "paused" | "down" | "cut" | "slow". At all other times it is up and connected.
     """
-    brokers = past.header.get("brokers") or ()
+    brokers = past.header.brokers
     return [
         {
             "node": node,
@@ -38,7 +38,7 @@ def node_lanes(past: Past) -> list[dict[str, Any]]:
             "roles": [[from_us, to_us, *role] for from_us, to_us, role in past.node(node).spans(_role, past.end_us)],
             "conditions": _conditions(past, node),
         }
-        for node in dict.fromkeys((*past.quorum, *(past.header.get("zookeepers") or ()), *brokers))
+        for node in dict.fromkeys((*past.quorum, *past.header.zookeepers, *brokers))
     ]
 
 

@@ -16,6 +16,7 @@ from fencepost.harness.report.lanes import node_lanes, partition_lanes
 from fencepost.harness.report.panels import panels, shown_partitions
 from fencepost.harness.text.words import NodeNames
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OBSERVATIONS
 
 _MAX_VIOLATIONS = 20
@@ -28,7 +29,7 @@ _OUTAGE_WORDS = {
 }
 
 
-def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
+def picture(header: Header, events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """Return the picture of a history, or of some of its events. violations: as `explained_violations` returns them.
 
     Each of the `faults` is [from_us, to_us, description, position].
@@ -65,7 +66,7 @@ def _outage_span(outage: Outage) -> list[Any]:
 
 
 def explained_violations(
-    header: dict[str, Any], events: Sequence[Event], violations: Sequence[dict[str, Any]]
+    header: Header, events: Sequence[Event], violations: Sequence[dict[str, Any]]
 ) -> list[dict[str, Any]]:
     """Return the first violations of `results.json`, each with its rule, steps, panels and the lanes that matter.
 
@@ -101,13 +102,13 @@ def _with_positions(violation: dict[str, Any], positions: dict[int, int]) -> dic
     return {**placed(violation), "steps": [placed(step) for step in violation["steps"]]}
 
 
-def _operations(header: dict[str, Any], events: Sequence[Event]) -> dict[str, Any]:
+def _operations(header: Header, events: Sequence[Event]) -> dict[str, Any]:
     """Return the clients, and their operations as [client, position of the invocation, of the completion or None].
 
     After an indeterminate operation, a client's process number grows by the number of clients, as in Jepsen.
     """
-    clients = len(header.get("clients") or ())
-    names = dict(enumerate(map(NodeNames(header), header.get("clients") or ())))
+    clients = len(header.clients)
+    names = dict(enumerate(map(NodeNames(header), header.clients)))
     operations: list[list[Any]] = []
     pending: dict[int, list[Any]] = {}
     for position, event in enumerate(events):
@@ -121,7 +122,7 @@ def _operations(header: dict[str, Any], events: Sequence[Event]) -> dict[str, An
         elif event.type in COMPLETIONS and event.process in pending:
             pending.pop(event.process)[2] = position
     return {
-        "client_nodes": header.get("clients") or [],
+        "client_nodes": header.clients,
         "clients": [[client, names[client]] for client in sorted(names)],
         "operations": operations,
     }

@@ -1,4 +1,4 @@
-"""The HTTP server of `fencepost serve`: it lists a store's runs and campaigns, shows reports and rechecks histories.
+"""The HTTP server of `fencepost serve`: it shows a store's runs and campaigns, and rechecks histories.
 
 The server writes nothing and serves only complete runs inside the store. A name in a URL is looked up among these runs
 and never becomes a path. On a loopback address it accepts only loopback names as Host, which prevents DNS rebinding.
@@ -13,14 +13,18 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
+from fencepost.checkers.core.claims import Claim, Status
 from fencepost.harness.report.page import page
 from fencepost.harness.report.writing import report_page, stored_run
 from fencepost.harness.runs.recheck import recheck
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.runs.store import stored_runs
+from fencepost.harness.terminal import guarantees
 from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.plurals import count
 from fencepost.histories.store import REPLAY, read_json
 
+_SUMMARIES = "campaign-*.json"
 LOOPBACK = ("127.0.0.1", "localhost", "::1")
 
 
@@ -39,6 +43,11 @@ class StoreServer(ThreadingHTTPServer):
         root = self.store.resolve()
         return {run.name: run for run in stored_runs(self.store) if run.resolve().parent == root}
 
+    def campaigns(self) -> dict[str, Path]:
+        """Return the summaries of the store's campaigns by name, also without the links that leave the store."""
+        root = self.store.resolve()
+        return {path.stem: path for path in self.store.glob(_SUMMARIES) if path.resolve().parent == root}
+
 
 class _Handler(BaseHTTPRequestHandler):
     server: StoreServer
@@ -52,9 +61,12 @@ class _Handler(BaseHTTPRequestHandler):
             return
         parts = [unquote(part) for part in urlsplit(self.path).path.split("/")[1:]]
         run = self.server.runs().get(parts[1]) if len(parts) == 3 and parts[0] == "runs" else None
+        campaign = self.server.campaigns().get(parts[1]) if len(parts) == 2 and parts[0] == "campaigns" else None
         try:
             if parts == [""]:
                 self._answer(store_page(self.server.store, self.server.runs()), "text/html")
+            elif campaign is not None:
+                self._answer(campaign_page(campaign), "text/html")
             elif run is not None and parts[2] == "report":
                 self._answer(report_page(stored_run(run)), "text/html")
             elif run is not None and parts[2] == "check":
@@ -96,12 +108,46 @@ def store_page(store: Path, runs: Mapping[str, Path]) -> str:
         {
             "store": str(store),
             "runs": [_run_row(name, run) for name, run in runs.items()],
-            "campaigns": [row for path in sorted(store.glob("campaign-*.json")) if (row := _campaign_row(path))],
+            "campaigns": [row for path in sorted(store.glob(_SUMMARIES)) if (row := _campaign_row(path))],
         },
         body="store.html",
-        scripts=("words.js", "store.js"),
+        scripts=("words.js", "table.js", "store.js"),
         may_fetch=True,
     )
+
+
+def campaign_page(path: Path) -> str:
+    """Return the page of a campaign: its claims, and the checks of every rule. Raises InputError."""
+    row = _campaign_row(path)
+    try:
+        claims = guarantees.claims_in(read_json(path))
+    except (AttributeError, KeyError, TypeError, ValueError):
+        row = None
+    if row is None:
+        raise InputError(f"{path}: this is not the summary of a campaign")
+    has_faults = guarantees.faults_in(claims) > 0
+    rules = [
+        {
+            "rule": rule,
+            "checked": checks.compared,
+            "skipped": checks.skipped.total(),
+            "share": guarantees.share_words(checks) if checks.skipped else "",
+            "reasons": guarantees.reasons_words(checks),
+        }
+        for rule, checks in guarantees.by_skipped_share(claims)
+    ]
+    data = {**row, "claims": [_claim_row(claim, has_faults) for claim in claims], "rules": rules}
+    return page(f"{path.stem} - Fencepost", data, body="store.html", scripts=("words.js", "table.js", "campaign.js"))
+
+
+def _claim_row(claim: Claim, has_faults: bool) -> dict[str, str]:
+    if claim.status == Status.VIOLATED:
+        shown = count(claim.violations, "violation")
+    elif claim.status == Status.OPEN:
+        shown = "; ".join(gap.message for gap in claim.gaps)
+    else:
+        shown = guarantees.claim_words(claim, has_faults) if claim.kind.is_guarantee else ""
+    return {"claim": claim.title, "status": claim.status.value, "shown": shown}
 
 
 def _run_row(name: str, run: Path) -> dict[str, Any]:

@@ -21,6 +21,7 @@ from fencepost.harness.text.words import joined
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
 from fencepost.histories.plurals import count
 from fencepost.histories.store import HISTORY, REPORT, REPORT_SIGNATURE, history_file, run_file
@@ -44,7 +45,7 @@ class CheckedRun:
 
     directory: Path
     results: dict[str, Any]
-    header: dict[str, Any]
+    header: Header
     events: Sequence[Event]
     notes: Sequence[str] = ()
 
@@ -188,12 +189,12 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
     seed, before = results.get("seed", "?"), (original or run).results.get("seed", "?")
     return " · ".join(
         [
-            f"{run.header.get('mode', 'history')}, seed {seed}"
+            f"{run.header.mode or 'history'}, seed {seed}"
             + (f" (shrinking changed it from {before})" if before != seed else ""),
             *_cluster_words(results.get("judged")),
             *([f"with the known bug {joined(bugs)}"] if bugs else []),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
-            f"fencepost {'check' if 'target' in run.header else 'replay'} {_shown(run.directory)}",
+            f"fencepost {'check' if run.header.target else 'replay'} {_shown(run.directory)}",
         ]
     )
 

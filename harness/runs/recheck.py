@@ -8,6 +8,7 @@ from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.runs.run import check_events, verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.histories.header import Header
 from fencepost.histories.history import History, read_history
 from fencepost.histories.plurals import count
 from fencepost.histories.store import RESULTS, history_file
@@ -21,15 +22,15 @@ def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = N
     """
     watch.begin(f"reading {path}")
     history = read_history(history_file(path))
-    header = history.header if excuses is None else {**history.header, "excuses": excuses}
+    header = history.header if excuses is None else history.header.updated(Header(excuses=excuses))
     results = check_events(header, history.events, watch)
     gaps = [Gap(GapKind.DAMAGED, gap) for gap in _gaps(history) or _mismatch(path, history)]
     conclusion = conclude(header, history.events, results, gaps)
     report = verdict_report(conclusion, history.digest, header, history.events, results)
     return {
         **report,
-        "mode": header.get("mode"),
-        "seed": header.get("seed"),
+        "mode": header.mode or None,
+        "seed": header.seed,
         "history": str(path),
         "notes": history.notes,
     }
@@ -38,7 +39,7 @@ def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = N
 def _gaps(history: History) -> list[str]:
     """Return the signs that the file is not the complete history of a run."""
     events, gaps = history.events, []
-    is_recorded = "profile" in history.header or "target" in history.header
+    is_recorded = history.header.profile is not None or history.header.target is not None
     if not history.finished:
         gaps.append("the history is unfinished: it has no end line")
     elif is_recorded and all(event.f != "quiet-end" for event in reversed(events)):
@@ -46,7 +47,7 @@ def _gaps(history: History) -> list[str]:
     missing = events[-1].index + 1 - len(events) if is_recorded and events else 0
     if missing > 0:
         gaps.append(f"the history lacks {count(missing, 'event')}: their indexes are skipped")
-    if is_recorded and not gaps and any(note.startswith("changed since") for note in history.notes):
+    if is_recorded and not gaps and history.is_edited:
         gaps.append("the history was changed after the run: it does not match the digests in its end line")
     return gaps
 

@@ -19,6 +19,7 @@ from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec, spec_from_data
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
 from fencepost.histories.recorder import digest, event_line
 from fencepost.histories.store import HISTORY, RECORDING, RESULTS, SPEC, read_json, run_file
@@ -57,7 +58,7 @@ class Replay:
     model: str
     refused: str | None
     results: dict[str, Any]
-    header: dict[str, Any]
+    header: Header
     breaking: list[Event]
 
     @property
@@ -79,7 +80,7 @@ class Moment:
     time_us: int
     why: str
     state: dict[str, Any]
-    header: dict[str, Any]
+    header: Header
     last_events: list[Event]
     is_replayed: bool = True
 

@@ -6,12 +6,16 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
+from fencepost.checkers.core.claims import Claim
+from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.decision import VALID, Evidence
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict_word import VerdictWord
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import Conclusion, conclude, injected_faults
+from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.analysis.causes import Causes, Step
 from fencepost.harness.analysis.coverage import Coverage, coverage
 from fencepost.harness.analysis.outages.measurement import outages
@@ -26,6 +30,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import digest
 from fencepost.histories.store import RESULTS, RunWriter, read_json, run_file
 
@@ -93,10 +98,11 @@ class RunResult:
     evidence: what was checked and what was left out; its `reasons` say why the verdict cannot be `valid`.
     explained: the fields that explain each violation, by its position in `report`, once they are known.
     gaps: the reasons of `evidence`, with their kinds.
+    claims: what the run was to show, and whether each held, was violated, was waived or is open.
     """
 
     spec: "RunSpec"
-    header: dict[str, Any]
+    header: Header
     events: "Sequence[Event]"
     results: list[Result]
     verdict: str
@@ -112,6 +118,7 @@ class RunResult:
     evidence: Evidence = field(default_factory=Evidence)
     explained: dict[int, dict[str, Any]] = field(default_factory=dict)
     gaps: "Sequence[Gap]" = ()
+    claims: "Sequence[Claim]" = ()
 
     def __post_init__(self) -> None:
         self.verdict = VerdictWord(self.verdict)
@@ -121,6 +128,11 @@ class RunResult:
     def __bool__(self) -> bool:
         """Whether the verdict is `valid`, so that `assert run(spec)` checks the run."""
         return self.verdict == VALID
+
+    @property
+    def conclusion(self) -> Conclusion:
+        """The verdict with its claims, gaps and evidence."""
+        return Conclusion(self.verdict, self.claims, self.gaps, self.evidence)
 
     def under_test(self) -> dict[str, Any]:
         """Return the configuration of the cluster under test, as JSON data."""
@@ -133,15 +145,17 @@ def run(
     until_failure: bool = False,
     until_rules: "Collection[str]" = (),
     watch: ProgressListener = NO_PROGRESS,
+    is_one_of_many: bool = False,
 ) -> RunResult:
     """Run a spec and check its history.
 
     until_failure: stop at the first violation that a checker detects during the run.
     until_rules: stop only at a violation of one of these rules. watch: receives progress reports.
+    is_one_of_many: the run need not inject each kind of fault that `draw_from` names, because other runs may.
     Raises InputError if the spec cannot be run. An exception in the model is returned in `crash`, not raised.
     """
     with infrequent_gc():
-        execution = Execution(spec).with_progress(watch)
+        execution = _begin(spec, is_one_of_many).with_progress(watch)
         checker = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
         crash = _drive(execution)
         return _result(execution, None if checker is None else checker.results(), crash, checker, watch)
@@ -150,7 +164,7 @@ def run(
 def run_seeking(spec: "RunSpec", rules: "Collection[str]") -> RunResult:
     """A faster `run(until_rules=rules)` for searches in which few runs fail. It stops a little after the violation."""
     with infrequent_gc():
-        execution = Execution(spec)
+        execution = _begin(spec, is_one_of_many=True)
         checker = OnlineChecker(execution, rules, _SEARCH_BATCH_EVENTS)
         crash = _drive(execution)
         return _result(execution, checker.results(), crash, checker)
@@ -163,7 +177,7 @@ def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) ->
     Raises InputError if the spec cannot be run.
     """
     with infrequent_gc():
-        execution = Execution(spec)
+        execution = _begin(spec)
         checker = OnlineChecker(execution, (rule,))
         crash = _drive(execution, until_us)
         if crash is not None or not (checker.failed or execution.finished):
@@ -185,7 +199,7 @@ def injects_no_fault(spec: "RunSpec") -> bool:
 
 def finish(
     make: "Callable[..., R]",
-    header: dict[str, Any],
+    header: Header,
     events: "Sequence[Event]",
     gaps: "Iterable[Gap]" = (),
     *,
@@ -198,19 +212,22 @@ def finish(
     gaps: what the caller knows against VALID. results: those of checkers that have read the events during the run.
     """
     results = check_events(header, events, watch) if results is None else results
-    verdict, evidence, typed_gaps = conclude(header, events, results, gaps)
+    if header.claims is None:
+        gaps = [*gaps, Gap(GapKind.CRASH, "the history's header has no claims")]
+    conclusion = conclude(header, events, results, gaps)
     return make(
         header=header,
         events=events,
         results=results,
-        verdict=verdict,
-        evidence=evidence,
-        gaps=typed_gaps,
+        verdict=conclusion.verdict,
+        evidence=conclusion.evidence,
+        gaps=conclusion.gaps,
+        claims=conclusion.claims,
         coverage=partial(coverage, events),
     )
 
 
-def check_events(header: dict[str, Any], events: "Sequence[Event]", watch: ProgressListener) -> list[Result]:
+def check_events(header: Header, events: "Sequence[Event]", watch: ProgressListener) -> list[Result]:
     """Run all checkers over a complete history."""
     return run_checkers(header, events if watch is NO_PROGRESS else _with_progress(events, watch))
 
@@ -219,6 +236,13 @@ def _with_progress(events: "Sequence[Event]", watch: ProgressListener) -> "Itera
     watch.begin("checking", "events", len(events))
     yield from watch.each(events)
     watch.begin("checking the clients' operations")
+
+
+def _begin(spec: "RunSpec", is_one_of_many: bool = False) -> Execution:
+    """Return the run, not yet advanced, with its claims in its header."""
+    execution = Execution(spec, is_one_of_many)
+    execution.header = with_claims(execution.header)
+    return execution
 
 
 def _drive(execution: Execution, until_us: int | None = None) -> Crash | None:
@@ -254,7 +278,7 @@ def _result(
     return finish(make, execution.header, events, gaps, results=results, watch=watch)
 
 
-def _downtime(header: dict[str, Any], events: "Sequence[Event]") -> OutageStats:
+def _downtime(header: Header, events: "Sequence[Event]") -> OutageStats:
     return OutageStats.of(outages(header, events))
 
 
@@ -295,8 +319,9 @@ def store_run(
 
 def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, Any]:
     """Return the verdict with its evidence, as written to `results.json` and printed by `--json`."""
-    conclusion = Conclusion(result.verdict, result.evidence, result.gaps)
-    data = verdict_report(conclusion, result.digest, result.header, result.events, result.results, result.explained)
+    data = verdict_report(
+        result.conclusion, result.digest, result.header, result.events, result.results, result.explained
+    )
     data = {
         "verdict": data.pop("verdict"),
         "digest": data.pop("digest"),
@@ -329,7 +354,7 @@ def _skipped(result: RunResult) -> list[dict[str, Any]]:
 def verdict_report(
     conclusion: Conclusion,
     digest_: str,
-    header: dict[str, Any],
+    header: Header,
     events: "Sequence[Event]",
     results: "Sequence[Result]",
     explained: dict[int, dict[str, Any]] | None = None,
@@ -375,8 +400,7 @@ def verdict_report(
             for (rule, reason), number in result.unchecked.items()
         ],
         "checkers": checkers,
-        "evidence": conclusion.evidence.to_json(),
-        "gaps": [{"kind": gap.kind.reported.value, "message": gap.message} for gap in conclusion.gaps],
+        **conclusion.to_json(),
     }
 
 

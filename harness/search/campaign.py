@@ -14,6 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.runs.store import check_store
 from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskPool, TaskResult
 from fencepost.harness.search import journal as journals
@@ -107,7 +108,8 @@ class _Search:
         earlier = journal.earlier()
         for outcome in journals.read_journal(earlier[0]) if earlier else ():
             is_missing = outcome.run_directory is not None and not Path(outcome.run_directory).is_dir()
-            if outcome.seed != self._next_seed or (outcome.trouble or "").startswith(_DIED) or is_missing:
+            has_died = any(gap.kind == GapKind.WORKER_DIED for gap in outcome.gaps)
+            if outcome.seed != self._next_seed or has_died or is_missing:
                 break
             self._take(outcome)
         self.campaign.resumed = self.campaign.done
@@ -201,7 +203,7 @@ def _seed_outcome(outcome: TaskResult) -> SeedOutcome:
         assert isinstance(outcome.value, SeedOutcome)
         return outcome.value
     _, seed, _ = outcome.item
-    return SeedOutcome(seed, "unknown", trouble=f"{_DIED} ({outcome.death})")
+    return SeedOutcome(seed, "unknown", gaps=[Gap(GapKind.WORKER_DIED, f"{_DIED} ({outcome.death})")])
 
 
 def run_seed(item: Item) -> SeedOutcome:
@@ -214,7 +216,7 @@ def run_seed(item: Item) -> SeedOutcome:
     except Exception as error:
         where = traceback.extract_tb(error.__traceback__)[-1]
         crash = f"{type(error).__name__}: {error} in {Path(where.filename).name} line {where.lineno}"
-        return SeedOutcome(item[1], "unknown", trouble=f"fencepost crashed: {crash}")
+        return SeedOutcome(item[1], "unknown", gaps=[Gap(GapKind.CRASH, f"fencepost crashed: {crash}")])
 
 
 def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcome:
@@ -225,15 +227,15 @@ def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcom
     spec = replace(config.spec, seed=seed)
     if config.guided:
         spec = replace(spec, faults=planned_schedule(config.spec, seed, parents))
-    result = run_seeking(spec, config.sought) if config.search_only else run(spec)
-    outcome = SeedOutcome(seed, result.verdict, trouble=next(iter(result.evidence.reasons), None))
+    result = run_seeking(spec, config.sought) if config.search_only else run(spec, is_one_of_many=True)
+    outcome = SeedOutcome(seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if config.guided:
         outcome.faults, outcome.states = packed(result.spec.faults or ()), states(result.events)
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)
         outcome.digest, outcome.violations, outcome.excused = result.digest, data["violations"], data["excused"]
-        outcome.coverage, outcome.away, outcome.unchecked = result.coverage, result.away, data["unchecked"]
+        outcome.coverage, outcome.away = result.coverage, result.away
         outcome.kernel_events, outcome.virtual_us = result.kernel_events, result.end_us
         if config.stores(outcome) and config.is_remote:
             outcome.result = result

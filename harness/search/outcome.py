@@ -4,6 +4,8 @@ import json
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.measurement import Outage
 from fencepost.harness.analysis.outages.totals import OutageStats
@@ -17,7 +19,8 @@ if TYPE_CHECKING:
 class SeedOutcome:
     """It is pickled and sent from the worker to the parent.
 
-    trouble: why the verdict cannot be `valid`, or None.
+    gaps: why the verdict cannot be `valid`.
+    claims: what the run was to show, and how far it has.
     notes: what the run did not test, a line each.
     faults, states: the packed schedule and the states that it reached; set only for guided search. A subject
     keeps its own form of the faults there.
@@ -25,7 +28,6 @@ class SeedOutcome:
     spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
     result: the whole run, if the parent must store it because the worker is on another machine.
     details: further lines about its violations. extra: JSON data of the campaign's subject.
-    unchecked: the checks that were left out, as in `results.json`.
     wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
     """
@@ -37,7 +39,7 @@ class SeedOutcome:
     excused: list[dict[str, Any]] = field(default_factory=list)
     coverage: Coverage = field(default_factory=Coverage)
     run_directory: str | None = None
-    trouble: str | None = None
+    gaps: list[Gap] = field(default_factory=list)
     cpu_seconds: float = 0.0
     kernel_events: int = 0
     virtual_us: int = 0
@@ -51,7 +53,7 @@ class SeedOutcome:
     details: list[str] = field(default_factory=list)
     extra: dict[str, Any] = field(default_factory=dict)
     wall_seconds: float = 0.0
-    unchecked: list[dict[str, Any]] = field(default_factory=list)
+    claims: list[Claim] = field(default_factory=list)
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
 
     @property
@@ -59,12 +61,17 @@ class SeedOutcome:
         """The rule that it broke first, if any."""
         return self.violations[0]["rule"] if self.violations else None
 
+    @property
+    def reason(self) -> str | None:
+        """The first of its gaps as a sentence, if it has any."""
+        return self.gaps[0].message if self.gaps else None
+
     def to_json(self) -> bytes:
         """Return `to_data` as one line."""
         return self.text or json.dumps(self.to_data(), separators=(",", ":")).encode()
 
     def to_data(self) -> dict[str, Any]:
-        """Return JSON data without `spec` and `result`."""
+        """Return JSON data without `spec` and `result`: a line of a journal of format 2."""
         away = self.away
         lengths_us = {
             what: {fault: list(counts.items()) for fault, counts in by_fault.items()}
@@ -76,6 +83,8 @@ class SeedOutcome:
             **data,
             "spec": None,
             "result": None,
+            "gaps": [list(gap) for gap in self.gaps],
+            "claims": [claim.to_json() for claim in self.claims],
             "coverage": _fields(self.coverage),
             "away": [lengths_us, list(map(_fields, away.worst.values()))],
         }
@@ -83,6 +92,7 @@ class SeedOutcome:
     @classmethod
     def from_data(cls, data: dict[str, Any]) -> "SeedOutcome":
         """The inverse of `to_data`. Raises LookupError, TypeError, ValueError or AttributeError for other data."""
+        data = _from_format_1(data) if "trouble" in data else data
         lengths_us, worst = data["away"]
         away = OutageStats(
             {
@@ -91,7 +101,26 @@ class SeedOutcome:
             },
             {outage["what"]: Outage(**outage) for outage in worst},
         )
-        return cls(**{**data, "coverage": Coverage(**data["coverage"]), "away": away, "states": tuple(data["states"])})
+        typed = {
+            "coverage": Coverage(**data["coverage"]),
+            "away": away,
+            "states": tuple(data["states"]),
+            "gaps": [Gap(GapKind(kind), message) for kind, message in data["gaps"]],
+            "claims": [Claim.from_json(claim) for claim in data["claims"]],
+        }
+        return cls(**{**data, **typed})
+
+
+def _from_format_1(data: dict[str, Any]) -> dict[str, Any]:
+    """Convert a line of a journal of format 1. It has no claims, and one gap without its kind."""
+    skipped = Claim(ClaimKind.COMPLETE_RUN)
+    for one in data.get("unchecked", ()):
+        skipped.checks(one["rule"]).skipped[one["reason"]] += one["count"]
+    return {
+        **{name: value for name, value in data.items() if name not in ("trouble", "unchecked")},
+        "gaps": [] if data["trouble"] is None else [[GapKind.NOT_CHECKED, data["trouble"]]],
+        "claims": [skipped.to_json()] if skipped.rules else [],
+    }
 
 
 def _fields(record: Any) -> dict[str, Any]:

@@ -8,8 +8,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
 
-from fencepost.checkers.core.decision import Evidence, decide
-from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
+from fencepost.checkers.core.claims import Claim, ClaimKind, checks_by_rule
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series, is_by_chance
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.search.journal import Journal
@@ -18,14 +20,12 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.terminal.notes import shared_notes
 from fencepost.harness.text.words import joined
 from fencepost.histories.plurals import count
-from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.generators.selection import named_kinds
 
 #: A campaign keeps this many outcomes of each kind in memory.
 KEPT = 100
 #: As a number of seeds: as many as the time limit allows.
 UNLIMITED = 10**12
-#: The trouble of a run whose scenario is one of many, and could not happen.
-DID_NOT_APPLY = "the scenario did not apply"
 TIME_IS_UP = "the time limit was reached"
 _MORE_SEEDS = "try more seeds, a longer --duration or another cluster (--verbose says why faults were skipped)"
 
@@ -94,12 +94,16 @@ class CampaignConfig:
 
     def stores(self, outcome: SeedOutcome) -> bool:
         """Whether the run with this outcome is stored."""
-        is_left_out = outcome.verdict == "unknown" and self.is_left_out(outcome.trouble)
-        return self.keep == "all" or (outcome.verdict != "valid" and not is_left_out)
+        return self.keep == "all" or (outcome.verdict != "valid" and not self.sets_aside(outcome))
 
-    def is_left_out(self, trouble: str | None) -> bool:
-        """Whether a run with this trouble does not count: it is a generated one in which no fault was injected."""
-        return trouble == DID_NOT_APPLY or (trouble == NO_FAULT_INJECTED and self.spec.faults is None)
+    @property
+    def by_chance(self) -> tuple[GapKind, ...]:
+        """The kinds of gap for which a run is set aside."""
+        return OF_GENERATED_FAULTS if self.spec.faults is None else OF_SCENARIOS
+
+    def sets_aside(self, outcome: SeedOutcome) -> bool:
+        """Whether a run does not count, because chance kept it from testing anything."""
+        return outcome.verdict == "unknown" and is_by_chance(outcome.gaps, self.by_chance)
 
 
 class Campaign:
@@ -108,7 +112,8 @@ class Campaign:
     outcomes: by seed, the first `KEPT` of each verdict, first rule and reason. `all_outcomes` has the others too.
     done: the number of seeds. resumed: how many of them an earlier command ran.
     workers: their number on a Dask cluster, else None. deaths: how many workers died.
-    failing: rule -> the number of seeds that broke it first. troubles: the same for `trouble_class`.
+    failing: rule -> the number of seeds that broke it first. reasons: the same for `reason_class`.
+    series: the claims and verdicts of all seeds.
     expected_losses: reason -> their number. coverage, away: the sums over all seeds.
     common_notes: the notes that every seed has, but for their numbers.
     started, ended: monotonic wall-clock seconds. stopped: why it ended early, or None.
@@ -129,10 +134,9 @@ class Campaign:
         self.unwritten: list[str] = []
         self.common_notes: list[str] = []
         self.coverage, self.away = Coverage(), OutageStats()
-        self.failing, self.troubles, self.expected_losses = Counter[str](), Counter[str](), Counter[str]()
-        self._unchecked = Counter[tuple[str, str]]()
-        self._verdicts, self._unstored, self._kinds = Counter[str](), Counter[str](), Counter[object]()
-        self._left_out = 0
+        self.failing, self.reasons, self.expected_losses = Counter[str](), Counter[str](), Counter[str]()
+        self.series = Series(config.by_chance)
+        self._unstored, self._kinds = Counter[str](), Counter[object]()
         self._hasher = hashlib.sha256()
         for outcome in outcomes:
             self.add(outcome)
@@ -143,22 +147,19 @@ class Campaign:
             self.journal.append(outcome)
         self.common_notes = shared_notes(self.common_notes, outcome.notes) if self.done else outcome.notes
         self.done += 1
-        self._verdicts[outcome.verdict] += 1
+        self.series.add(outcome.verdict, outcome.gaps, outcome.claims, f"seed {outcome.seed}")
         self._hasher.update(f"{outcome.seed} {outcome.digest}\n".encode())
         self.coverage.add(outcome.coverage)
         self.away.add(outcome.away)
         self.cpu_seconds += outcome.cpu_seconds
         self.kernel_events += outcome.kernel_events
         self.virtual_us += outcome.virtual_us
-        self._left_out += outcome.verdict == "unknown" and self.config.is_left_out(outcome.trouble)
-        rule, trouble = outcome.first_rule, trouble_class(outcome)
+        rule, reason = outcome.first_rule, reason_class(outcome)
         self.expected_losses.update(excuse["reason"] for excuse in outcome.excused)
-        for one in outcome.unchecked:
-            self._unchecked[one["rule"], one["reason"]] += one["count"]
-        for counts, name in ((self.failing, rule), (self.troubles, trouble), (self._unstored, outcome.unstored)):
+        for counts, name in ((self.failing, rule), (self.reasons, reason), (self._unstored, outcome.unstored)):
             if name is not None:
                 counts[name] += 1
-        kind = outcome.verdict, rule, trouble, self.is_found(outcome)
+        kind = outcome.verdict, rule, reason, self.is_found(outcome)
         self._kinds[kind] += 1
         if self._kinds[kind] <= KEPT:
             self.outcomes[outcome.seed] = outcome
@@ -172,38 +173,44 @@ class Campaign:
     def unchecked(self) -> list[dict[str, Any]]:
         """The checks that all seeds left out, by rule and reason, as in `results.json`."""
         return [
-            {"rule": rule, "reason": why, "count": number} for (rule, why), number in sorted(self._unchecked.items())
+            {"rule": rule, "reason": why, "count": number}
+            for rule, checks in sorted(checks_by_rule(self.conclusion().claims).items())
+            for why, number in sorted(checks.skipped.items())
         ]
 
     def count(self, verdict: str) -> int:
         """Return the number of seeds with that verdict."""
-        return self._verdicts[verdict]
+        return self.series.verdicts[verdict]
 
     @property
     def verdict(self) -> str:
-        """`invalid` if any run is invalid; otherwise `valid` only if the evidence supports it."""
-        return decide(self.count("invalid") > 0, self.evidence())
+        """`invalid` if any run is invalid; otherwise `valid` only if no claim is open."""
+        return self.conclusion().verdict
 
-    def evidence(self) -> Evidence:
-        """Return the evidence of all runs. A generated run in which no fault was injected is left out."""
-        config, evidence = self.config, Evidence()
-        evidence.check("runs", self.done - self.count("unknown"))
-        evidence.leave_out("runs in which no fault was injected", self._left_out)
-        for outcome in self.outcomes.values():
-            if outcome.verdict == "unknown" and not config.is_left_out(outcome.trouble) and not evidence.gaps:
-                evidence.gap(f"seed {outcome.seed}: {outcome.trouble}")
+    def conclusion(self) -> Conclusion:
+        """Return the verdict with the claims of all runs, and those of the campaign as a whole."""
+        config, whole = self.config, Claim(ClaimKind.COMPLETE_RUN)
         if self.interrupted:
-            evidence.gap(f"interrupted after {self.runs_words()}")
+            whole.leave_open(Gap(GapKind.UNFINISHED, f"interrupted after {self.runs_words()}"))
         if config.subject is not None and (untested := config.subject.untested(self.done)):
-            evidence.gap(untested)
-        if config.spec.faults is None and self.done and not config.search_only and not self.count("invalid"):
-            injected = self.coverage.faults
-            named = [name for name in map(str.strip, config.spec.draw_from.split(",")) if name in KINDS]
-            missing = [name for name in named if name not in injected]
-            if missing or not injected:
-                advice = _MORE_SEEDS if config.subject is None else config.subject.advice(missing)
-                evidence.gap(f"no run injected {joined(missing) if missing else 'a fault'}; {advice}")
-        return evidence
+            whole.leave_open(Gap(GapKind.UNFINISHED, untested))
+        return self.series.conclude([whole, *self._claims_about_faults()])
+
+    def _claims_about_faults(self) -> list[Claim]:
+        """Some run must inject a fault, and some run each kind that `--faults` names."""
+        config, injected = self.config, self.coverage.faults
+        if config.spec.faults is not None or not self.done or config.search_only or self.count("invalid"):
+            return []
+        named = named_kinds(config.spec.draw_from)
+        claims = [Claim(ClaimKind.FAULT, kind, confirmed=injected.get(kind, 0)) for kind in named]
+        missing = [claim for claim in claims if not claim.confirmed]
+        if not missing and not injected:
+            claims = missing = [Claim(ClaimKind.FAULT)]
+        kinds = [claim.subject for claim in missing if claim.subject]
+        for claim in missing:
+            advice = _MORE_SEEDS if config.subject is None else config.subject.advice(kinds)
+            claim.leave_open(Gap(GapKind.FAULT_MISSED, f"no run injected {joined(kinds) or 'a fault'}; {advice}"))
+        return claims
 
     def runs_words(self, noun: str = "run") -> str:
         """Return "12 of 60 runs", or "12 runs" if only time limits the campaign."""
@@ -247,6 +254,6 @@ class Campaign:
         return list(filter(self.is_found, self.outcomes.values()))
 
 
-def trouble_class(outcome: SeedOutcome) -> str | None:
-    """Return the outcome's trouble without its numbers, so that similar ones are equal."""
-    return None if outcome.trouble is None else re.sub(r"\d+", "#", outcome.trouble)
+def reason_class(outcome: SeedOutcome) -> str | None:
+    """Return the outcome's reason without its numbers, so that similar ones are shown once."""
+    return None if outcome.reason is None else re.sub(r"\d+", "#", outcome.reason)

@@ -33,6 +33,7 @@ def store_campaign(campaign: Campaign) -> Path:
         "verdict": campaign.verdict,
         "digest": campaign.digest,
         "stopped": campaign.stopped,
+        "claims": [claim.to_json() for claim in campaign.conclusion().claims],
         "seeds": StreamedArray(lambda: map(_seed_data, campaign.all_outcomes())),
     }
 

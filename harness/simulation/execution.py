@@ -3,13 +3,14 @@
 The phases are scheduled in virtual time, so a run can be stopped and inspected at any moment.
 """
 
+from collections import Counter
 from typing import Any, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.generated_cluster import given_producer_properties, with_generated_cluster
 from fencepost.harness.simulation.generation import complete as complete
 from fencepost.harness.simulation.generation import fault_timing_of as fault_timing_of
-from fencepost.harness.simulation.operations.reading import purposes_in_header
+from fencepost.harness.simulation.operations.reading import workload_in_header
 from fencepost.harness.simulation.recovered import has_recovered, have_converged
 from fencepost.harness.simulation.spec import (
     ON_ZOOKEEPER,
@@ -27,6 +28,7 @@ from fencepost.harness.simulation.workload import (
     services_us,
     without_load,
 )
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.client.classification import FINAL_READS
@@ -37,6 +39,7 @@ from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, Eff
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.migration_cluster import MigrationCluster
+from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
@@ -70,9 +73,12 @@ def _retries(operation: dict[str, Any]) -> bool:
 
 
 class Execution:
-    """A run that can be advanced step by step. `spec` is the completed spec; `header` is the history's header."""
+    """A run that can be advanced step by step. `spec` is the completed spec; `header` is the history's header.
 
-    def __init__(self, spec: RunSpec) -> None:
+    is_one_of_many: a campaign claims the kinds of fault that `draw_from` names, so this run does not.
+    """
+
+    def __init__(self, spec: RunSpec, is_one_of_many: bool = False) -> None:
         spec = with_required_quorum(with_generated_cluster(in_stored_form(spec, "the spec")))
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
@@ -89,7 +95,8 @@ class Execution:
         self.cluster.simulation.shared(Placement).pinned = spec.assignments
         for client in self.cluster.clients:
             client.producer_config = config.producer
-        self.header = self._header(config)
+        is_generated = spec.faults is None and not is_one_of_many
+        self.header = self._header(config, named_kinds(spec.draw_from) if is_generated else [])
         self.finished = False
         self._load_clients()
         faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(self.spec.faults or ())]
@@ -124,6 +131,7 @@ class Execution:
             end_us, since_check_us = self._final_us + reads_us * (1 + self._is_extended), elapsed_us % _END_CHECK_US
             if cluster.now_us >= end_us or (since_check_us == 0 and all(client.idle for client in cluster.clients)):
                 self.finished = True
+                self._note_totals()
                 cluster.observe_derived_state()
                 self.recorder.fault(cluster.now_us, "quiet-end", None, cluster.describe())
             else:
@@ -140,6 +148,12 @@ class Execution:
             for client, operations in zip(clients, reads, strict=True):
                 client.reload(operations)
         return any(reads)
+
+    def _note_totals(self) -> None:
+        """Put into the header what the clients and the nemesis have done, so that the history can be compared."""
+        begun = sum((Counter(client.begun) for client in self.cluster.clients), Counter[str]())
+        self.header.begun_operations = dict(begun)
+        self.header.fired_faults = sorted(self.injector.fired)
 
     def _end_load(self) -> None:
         for client in self.cluster.clients:
@@ -199,27 +213,33 @@ class Execution:
         for index, client in enumerate(self.cluster.clients):
             client.load(by_client.get(index, []))
 
-    def _header(self, config: EffectiveConfig) -> dict[str, Any]:
+    def _header(self, config: EffectiveConfig, named_faults: list[str]) -> Header:
         spec = self.spec
-        return {
-            "mode": spec.mode,
-            "seed": spec.seed,
-            "profile": spec.profile,
-            **self.cluster.header(),
-            "properties": config.properties,
-            "topic_config": spec.topic_config,
-            "consumer_config": config.consumer_properties,
-            "excuses": spec.excuses,
-            "recovery_us": recovery_us(spec.mode, config),
-            **({"times_divided_by": SHORTENED_BY} if spec.profile == SHORTENED else {}),
-            **({"producer_properties": {"acks": config.producer.acks}} if given_producer_properties(spec) else {}),
-            **({"retries_without_idempotence": True} if any(map(_retries, spec.workload or ())) else {}),
-            **({"transactions": True} if uses_transactions(spec) else {}),
-            **({"reports_rebalances": True} if reports_rebalances(config, self.spec.workload) else {}),
-            "api_timeout_us": config.client.default_api_timeout_us,
-            **({"zookeeper_properties": config.zookeeper_properties} if spec.mode in ON_ZOOKEEPER else {}),
-            **({"scheduled_operations": len(spec.workload)} if spec.workload else {}),
-            **({"has_final_reads": True} if any(one["f"] == "final-read" for one in spec.workload or ()) else {}),
-            **purposes_in_header(spec.workload or ()),
-            **asked_in_header(spec.faults or ()),
-        }
+        header = Header(
+            mode=spec.mode,
+            seed=spec.seed,
+            profile=spec.profile,
+            properties=config.properties,
+            topic_config=spec.topic_config,
+            zookeeper_properties=config.zookeeper_properties if spec.mode in ON_ZOOKEEPER else {},
+            consumer_config=config.consumer_properties,
+            producer_properties={"acks": config.producer.acks} if given_producer_properties(spec) else {},
+            excuses=spec.excuses,
+            recovery_us=recovery_us(spec.mode, config),
+            times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
+            retries_without_idempotence=any(map(_retries, spec.workload or ())),
+            transactions=uses_transactions(spec),
+            reports_rebalances=reports_rebalances(config, spec.workload),
+            api_timeout_us=config.client.default_api_timeout_us,
+            named_faults=named_faults,
+            refused_faults=[],
+            fired_faults=[],
+            begun_operations={},
+        )
+        for part in (
+            self.cluster.header(),
+            workload_in_header(spec.workload or ()),
+            asked_in_header(spec.faults or ()),
+        ):
+            header.update(part)
+        return header

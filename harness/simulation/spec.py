@@ -27,6 +27,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.header import Header
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.checked import (
     read_old_consumer_properties,
@@ -406,28 +407,23 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
         raise InputError(str(error)) from None
 
 
-def asked_in_header(faults: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return the header fields that describe the schedule. Empty fields are left out.
-
-    `asked`, `beyond`: the kinds of the faults with that flag. `scheduled_faults`: the number of faults.
-    `requested_faults`: the positions of the hand-written faults that must be injected for the run to be valid.
-    `until_points`: the position and the point of each hand-written fault that has an `until`.
-    """
-    fields = {
-        **{why: sorted({fault["kind"] for fault in faults if fault.get(why)}) for why in ("asked", "beyond")},
-        "scheduled_faults": len(faults),
-        "until_points": [
-            [place, fault["until"]["point"]]
+def asked_in_header(faults: Sequence[dict[str, Any]]) -> Header:
+    """Return the header fields that describe the schedule."""
+    return Header(
+        asked=sorted({fault["kind"] for fault in faults if fault.get("asked")}),
+        beyond=sorted({fault["kind"] for fault in faults if fault.get("beyond")}),
+        scheduled_faults=len(faults),
+        until_points=[
+            (place, fault["until"]["point"])
             for place, fault in enumerate(faults)
             if "until" in fault and "draws" not in fault
         ],
-        "requested_faults": [
+        requested_faults=[
             place
             for place, fault in enumerate(faults)
             if fault.get("asked") or (fault.get("beyond") and "draws" not in fault)
         ],
-    }
-    return {name: value for name, value in fields.items() if value}
+    )
 
 
 def check_shape(shape: Shape, where: str) -> None:

@@ -11,32 +11,16 @@ from fencepost.checkers.kafka.run.gaps import BeyondPromises
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
-from fencepost.checkers.policy import causes
 from fencepost.histories.plurals import count
 
 #: The checkers whose notes say what a valid run did not test.
 _OF_VALID_RUNS = (ServedClients.name, ExactlyOnce.name, RequestedFaults.name)
-#: What follows "3 checks", by the reason for which they were left out. The other reasons name an event of the run.
-_WHICH_CHECKS = {
-    causes.NOT_OBSERVED.name: "without the data to compare",
-    causes.POSTPONED.name: "of a deadline that a fault postponed",
-    causes.TIGHT_TIMING.name: "of a timeout without a margin",
-    causes.DELETED_TOPIC.name: "of a deleted topic",
-    causes.NOT_YET_DUE.name: "of a change that was not yet due",
-    causes.LOST_WITH_LOG.name: "of data that an expected loss took",
-    causes.NODE_MISSING.name: "of a node that stayed down",
-    causes.CATASTROPHE.name: "after a catastrophic fault",
-    causes.BUSY_APPLICATION.name: "of a consumer that did not poll or was kept out",
-    causes.RESUMED_EPOCH.name: "after a restart within an epoch",
-}
 
 
 def checker_notes(verdict: str, checkers: Iterable[tuple[str, Iterable[str]]]) -> list[str]:
     """Return the notes that are shown with the verdict. checkers: the name and the notes of each."""
     shown = (BeyondPromises.name, Exits.name, Stalls.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
-    return [
-        note for name, notes in checkers if name in shown for note in notes if not note.startswith("nothing to check")
-    ]
+    return [note for name, notes in checkers if name in shown for note in notes]
 
 
 def notes_of(data: Mapping[str, Any]) -> list[str]:
@@ -52,25 +36,6 @@ def shared_notes(first: Iterable[str], second: Iterable[str]) -> list[str]:
 
     others = set(map(without_numbers, second))
     return [note for note in first if without_numbers(note) in others]
-
-
-def skipped_checks(unchecked: Iterable[Mapping[str, Any]]) -> list[str]:
-    """Return a line for each reason in the field `unchecked`: "3 checks of ConsistentRead: lost-with-log"."""
-    by_reason: dict[str, Counter[str]] = {}
-    for one in unchecked:
-        by_reason.setdefault(one["reason"], Counter())[one["rule"]] += one["count"]
-    names = {
-        why: ", ".join(rules) if len(rules) <= 2 else count(len(rules), "rule") for why, rules in by_reason.items()
-    }
-    return [f"{count(rules.total(), 'check')} of {names[why]}: {why}" for why, rules in by_reason.items()]
-
-
-def skipped_checks_words(reasons: Mapping[str, int]) -> list[str]:
-    """Return one line for all reasons, or none: "3 checks: 2 of a deleted topic, 1 after wiped-disk"."""
-    which = {_WHICH_CHECKS.get(reason, f"after {reason}"): number for reason, number in reasons.items()}
-    if len(which) == 1:
-        return [f"{count(number, 'check')} {words}" for words, number in which.items()]
-    return by_reason_words(which, "check")
 
 
 def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:

@@ -7,11 +7,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.harness.analysis.coverage import checked_words
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
-from fencepost.harness.terminal.notes import by_reason_words, notes_of, skipped_checks, skipped_checks_words
+from fencepost.harness.terminal import guarantees
+from fencepost.harness.terminal.notes import by_reason_words, notes_of
 from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
 from fencepost.harness.terminal.violations import add_explanation, add_message, rules
 from fencepost.harness.text.plain import say
@@ -77,6 +79,7 @@ def print_run(
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, data)
     add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))
+    guarantees.add_rule_table(screen, result.claims)
     screen.show(verdict)
 
 
@@ -84,7 +87,8 @@ def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nod
     """Add what was checked, and the size of the run. with_nodes: the row `config` does not count them."""
     spec, coverage = result.spec, data["coverage"]
     operations = count(sum(coverage["operations"].values()), "operation")
-    screen.listed("checked", [operations if spec.mode == ENSEMBLE else checked_words(coverage["checked"])])
+    with screen.verbose_if(data["verdict"] == "valid" and spec.mode != ENSEMBLE):
+        screen.listed("checked", [operations if spec.mode == ENSEMBLE else checked_words(coverage["checked"])])
     faults = f"{count(sum(coverage['faults'].values()), 'fault')} in {duration(spec.duration_us)}"
     nodes = f", {spec.nodes}" if with_nodes else ""
     screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"], USEFUL + 0.5)
@@ -179,6 +183,7 @@ def print_check(data: dict[str, Any], verbose: bool = False, report: Path | None
     screen.listed("checkers", [", ".join(each)] if each else [])
     if report is not None:
         screen.path("report", report)
+    guarantees.add_rule_table(screen, guarantees.claims_in(data))
     screen.show(data["verdict"])
 
 
@@ -197,7 +202,10 @@ def add_verdict(
     """
     violations, verdict = data["violations"], data["verdict"]
     broken = f"  {joined(rules(violations))}" if violations else ""
-    screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, hang=9)
+    claims = guarantees.claims_in(data)
+    shown = f": {guarantees.runs_words(1, guarantees.faults_in(claims))}" if verdict == "valid" and claims else ""
+    screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, hang=9)
+    add_guarantees(screen, verdict, claims)
     for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
         is_new = violation["rule"] not in rules(violations[:place])
         add_message(screen, violation, ALWAYS if not place else USEFUL + 0.8 if is_new else DETAIL)
@@ -207,16 +215,21 @@ def add_verdict(
         screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], USEFUL)
     _add_evidence(screen, data)
     add_tolerated(screen, verdict, data["excused"])
-    add_unchecked(screen, verdict, data.get("unchecked", ()))
+    add_unchecked(screen, verdict, claims)
 
 
-def add_unchecked(screen: Screen, verdict: str, unchecked: Sequence[Mapping[str, Any]]) -> None:
-    """Add the number of checks that were left out for each reason; with --verbose, their rules too."""
-    reasons = Counter[str]()
-    for one in unchecked:
-        reasons[one["reason"]] += one["count"]
-    lines = skipped_checks(unchecked) if screen.verbose else skipped_checks_words(reasons)
-    add_caveats(screen, verdict, "not checked", lines)
+def add_guarantees(screen: Screen, verdict: str, claims: Sequence[Claim]) -> None:
+    """Add what a valid result has shown. Beside the user's program, only --verbose has the cluster's guarantees."""
+    if verdict == "valid":
+        shown = guarantees.leading(claims)
+        if screen.verbose:
+            shown += [claim for claim in claims if claim.kind.is_guarantee and claim not in shown]
+        guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0)
+
+
+def add_unchecked(screen: Screen, verdict: str, claims: Sequence[Claim]) -> None:
+    """Add the rules of which a notable share of the checks was skipped."""
+    add_caveats(screen, verdict, "not checked", guarantees.notable_skips(guarantees.leading(claims)))
 
 
 def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:

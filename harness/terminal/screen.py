@@ -18,7 +18,8 @@ from fencepost.harness.text.printer import Printer, wrapped
 from fencepost.harness.text.program import runnable
 from fencepost.histories.escaping import printable
 
-#: The most lines of a valid result, and of any other. The latter leaves room for the prompt on a screen of 24.
+#: The most lines of a valid result besides its guarantees, and of any other.
+#: The latter leaves room for the prompt on a screen of 24.
 VALID_LINES, SCREEN_LINES = 10, 23
 COLUMNS = 80
 #: The ranks. A fraction may be added to order the rows of one rank; otherwise the earlier row wins.
@@ -58,6 +59,7 @@ class Screen:
     def __init__(self, page: Printer | None = None, verbose: bool = False) -> None:
         self.page, self.verbose = page or Printer(), verbose
         self._rows: list[Row] = []
+        self._table: list[Row] = []
 
     @contextlib.contextmanager
     def verbose_if(self, condition: bool) -> Iterator[None]:
@@ -72,6 +74,10 @@ class Screen:
     ) -> Row:
         """Add one line without a label. hang: the indentation of its continuation."""
         return self._add(Row(_Form.HEADING, "", parts, rank, style, hang, below))
+
+    def table_row(self, line: str, hang: int) -> None:
+        """Add a line of the table that a valid result leads with. It takes no room from the other rows."""
+        self._table.append(self.heading(line, hang=hang))
 
     def listed(
         self,
@@ -115,7 +121,9 @@ class Screen:
         """Print as many rows as the verdict has room for. Without one, print all but those of --verbose."""
         rows = [row for row in self._rows if self.verbose or row.rank > VERBOSE]
         if verdict is not None and not self.verbose:
-            rows = self._fitting(rows, VALID_LINES if verdict == "valid" else SCREEN_LINES)
+            table_lines = len(list(_rendered(self._table, max(COLUMNS, self.page.width or COLUMNS))))
+            most = min(VALID_LINES + table_lines, SCREEN_LINES) if verdict == "valid" else SCREEN_LINES
+            rows = self._fitting(rows, most)
         for text in _rendered(rows, self.page.width):
             self.page.console.print(text)
 

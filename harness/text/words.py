@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 
 _SIZES = {"": 1, "b": 1, "kb": 1000, "mb": 1000**2, "gb": 1000**3, "kib": 1024, "mib": 1024**2, "gib": 1024**3}
@@ -43,12 +44,12 @@ def shape_words(mode: str, shape: Any) -> str:
 class NodeNames:
     """Names the nodes of a run by the roles in its history's header."""
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self._controllers = frozenset(header.get("controllers", ()))
-        self._brokers = frozenset(header.get("brokers", ()))
-        self._zookeepers = frozenset(header.get("zookeepers", ()))
-        self._clients = {node: index for index, node in enumerate(header.get("clients", ()))}
-        self._client = "instance" if "application" in header else "client"
+    def __init__(self, header: Header) -> None:
+        self._controllers = frozenset(header.controllers)
+        self._brokers = frozenset(header.brokers)
+        self._zookeepers = frozenset(header.zookeepers)
+        self._clients = {node: index for index, node in enumerate(header.clients)}
+        self._client = "instance" if header.application is not None else "client"
 
     def __call__(self, node: int) -> str:
         """Return "controller 101", "broker 2", "ZooKeeper server 201", "client 0", or "node 1" for a combined node."""

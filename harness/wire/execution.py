@@ -261,6 +261,7 @@ class WireExecution(Execution):
                 return
             self.recorder.fault(now_us, "recovered", None, None)
         self.finished = True
+        self.header.fired_faults = sorted(self.injector.fired)
         self._operations.abandon_changes()
         cluster.observe_derived_state()
         if (contents := self.wire_spec.contents) is not None:

@@ -15,7 +15,7 @@ from fencepost.harness.wire.broker.denials import Denials
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import Session, SharedContext, Step
-from fencepost.harness.wire.codec.reader import MalformedError, Message, Reader
+from fencepost.harness.wire.codec.reader import MalformedError, Message, Reader, UnsupportedRequestError
 from fencepost.harness.wire.codec.schemas import request_title
 from fencepost.harness.wire.codec.writer import response_frame
 from fencepost.harness.wire.requests.offsets import COMMITS
@@ -108,11 +108,14 @@ class Gateway:
                 numbers[api] += number
         return numbers
 
+    def first_refused(self) -> list[str]:
+        """Return the first reasons why connections were closed; unsupported requests come first."""
+        return sorted(self.refused, key=lambda why: why not in self._context.unsupported)[:_MAX_REFUSALS]
+
     def refusals(self) -> list[str]:
-        """Return a line for each of the first reasons why connections were closed; unsupported requests come first."""
-        reasons = sorted(self.refused, key=lambda why: not why.endswith("not supported"))
-        lines = [f"the cluster closed a connection: {why}" for why in reasons[:_MAX_REFUSALS]]
-        more = len(reasons) - len(lines)
+        """Return a line for each of `first_refused`, and one that counts the other reasons."""
+        lines = [f"the cluster closed a connection: {why}" for why in self.first_refused()]
+        more = len(self.refused) - len(lines)
         return [*lines, f"it closed connections for {count(more, 'more reason')}"] if more else lines
 
     # --- from the clients ---------------------------------------------------------------------------------------------
@@ -150,6 +153,8 @@ class Gateway:
                 self._send_frames(connection)
             except MalformedError as error:
                 self.refused[str(error)] += 1
+                if isinstance(error, UnsupportedRequestError):
+                    self._context.unsupported.add(str(error))
                 connection.is_malformed = True
                 connection.unread.clear()
                 connection.stream.send(MalformedFrame(connection.session))
@@ -197,12 +202,14 @@ class Gateway:
         frame = self._frames.get(header.api_key)
         if frame is None:
             title = request_title(header.api_key) or "a request that Kafka does not have"
-            raise MalformedError(f"{title} (API {header.api_key}) is not supported")
+            raise UnsupportedRequestError(f"{title} (API {header.api_key}) is not supported")
         if header.version in frame.api.versions:
             return frame(session, header, reader.request(frame.api.name, header.version))
         if header.api_key == API_VERSIONS:
             return frame(session, header._replace(version=0), Message(is_unsupported=True))
-        raise MalformedError(f"version {header.version} of {frame.api.title} (API {header.api_key}) is not supported")
+        raise UnsupportedRequestError(
+            f"version {header.version} of {frame.api.title} (API {header.api_key}) is not supported"
+        )
 
     # --- to the clients -----------------------------------------------------------------------------------------------
 

@@ -44,6 +44,7 @@ class ClientProcess(Node):
     composer: adds the run's known bugs to its components.
     controller_addresses: the address in the properties file of each controller that was moved.
     transactional_producers, consumers_made: how many of these it has made.
+    begun: how many operations of each kind it has invoked.
     busy_until_us: the application starts no operation before this time.
     """
 
@@ -70,6 +71,7 @@ class ClientProcess(Node):
         self.principal = f"User:client{index}"
         self.administrator = "User:admin"
         self.stream = simulation.streams(f"client {index}")
+        self.begun: dict[str, int] = {}
         self.busy_until_us = 0
         self.composer = Composer()
         self.controller_addresses: dict[int, str] = {}
@@ -188,6 +190,7 @@ class ClientProcess(Node):
         """Record the invocation. The operation's runner calls this once, before its first request."""
         operation.key, operation.value = key, value
         if operation.owner is None:
+            self.begun[operation.f] = self.begun.get(operation.f, 0) + 1
             self._recorder.client(self.scheduler.now_us, INVOKE, operation.f, self.process, key, value)
         operation.timer = self.schedule(timeout_us, self.abandon, operation, errors.TIMED_OUT)
 

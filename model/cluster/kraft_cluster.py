@@ -1,8 +1,8 @@
 """Kafka in KRaft mode with its clients."""
 
 from collections.abc import Sequence
-from typing import Any
 
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
@@ -53,11 +53,11 @@ class KRaftCluster(SimulatedCluster):
         )
         return self.nodes[node_id]
 
-    def header(self) -> dict[str, Any]:
+    def header(self) -> Header:
         """Add the observation `raft-voters` if the quorum is dynamic."""
         header = super().header()
         if self.config.quorum_dynamic:
-            header["observations"] = sorted([*header["observations"], "raft-voters"])
+            header.observations = sorted([*self.observations(), "raft-voters"])
         return header
 
     def slow_controller(self, node_id: int, delay_us: int) -> bool:

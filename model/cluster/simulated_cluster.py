@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import fields
 from typing import Any, NamedTuple, cast
 
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.broker.kafka_apis import KafkaApis
@@ -359,18 +360,17 @@ class SimulatedCluster(DiskFaults):
             name for name in OBSERVATIONS if name not in cls.ABSENT_OBSERVATIONS and not name.startswith("app-")
         )
 
-    def header(self) -> dict[str, Any]:
+    def header(self) -> Header:
         """Return the facts about the cluster that checkers read from the history's header."""
         config = self.config
-        return {
-            "controllers": list(self.controllers),
-            "brokers": list(self.brokers),
-            "voters": list(self.controllers),
-            "clients": list(self.client_ids),
-            "principals": [client.principal for client in self.clients],
-            "timing": {
-                field.name: getattr(config, field.name) for field in fields(config) if field.name.endswith("_us")
-            },
-            "observations": self.observations(),
-            **({"racks": {name: list(ids) for name, ids in self.shape.rack_members().items()}} if self.racks else {}),
-        }
+        return Header(
+            controllers=list(self.controllers),
+            brokers=list(self.brokers),
+            voters=list(self.controllers),
+            zookeepers=[],
+            clients=list(self.client_ids),
+            principals=[client.principal for client in self.clients],
+            timing={field.name: getattr(config, field.name) for field in fields(config) if field.name.endswith("_us")},
+            observations=self.observations(),
+            racks={name: list(ids) for name, ids in self.shape.rack_members().items()} if self.racks else {},
+        )

@@ -1,7 +1,6 @@
 """Kafka in ZooKeeper mode with its ensemble and its clients."""
 
-from typing import Any
-
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.cluster.ensemble_commits import EnsembleCommits
@@ -116,5 +115,5 @@ class ZkCluster(SimulatedCluster):
                 return f"server {node_id} leads the ensemble or may have the last copy of its transactions"
         return super().last_copy_on(node_id, log)
 
-    def header(self) -> dict[str, Any]:
-        return {**super().header(), "zookeepers": list(self.zookeepers)}
+    def header(self) -> Header:
+        return super().header().updated(Header(zookeepers=list(self.zookeepers)))

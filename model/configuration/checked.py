@@ -68,6 +68,30 @@ class NoEffect(str):
     """A remark that a setting does not do what its file says, with the remedy. `advise` shows these first."""
 
 
+class WouldNotStart(str):
+    """A remark that a file lacks what a node needs to start. It matters only if that is the node's whole file."""
+
+
+class AboutEnsemble(str):
+    """A remark on how the ZooKeeper servers were counted from `zookeeper.connect`."""
+
+
+class AboutRacks(str):
+    """A remark that `broker.rack` is not known for all brokers."""
+
+
+class TooFewBrokersForGroups(str):
+    """A remark that __consumer_offsets cannot be created. `advise` has its own advice for that."""
+
+
+class AboutDefaultReplicas(str):
+    """A remark on `default.replication.factor`, which does not concern topics with their own factor."""
+
+
+class EphemeralStorage(str):
+    """A remark that logs do not outlive their container or pod. `advise` has its own advice for that."""
+
+
 @dataclass(slots=True)
 class GivenProperties:
     """A user's properties, classified by how the model treats them.

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from fencepost.model.configuration.checked import NoEffect
+from fencepost.model.configuration.checked import AboutDefaultReplicas, NoEffect, TooFewBrokersForGroups
 from fencepost.model.configuration.cluster.unmodelled import OF_BROKERS, is_unmodelled
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import (
@@ -80,16 +80,20 @@ def _acks(config: EffectiveConfig, producers: Mapping[str, str], sources: Mappin
 def interaction_warnings(config: EffectiveConfig, given: Mapping[str, str], brokers: int) -> list[str]:
     """Return warnings about settings that have a surprising effect together. given: the user's broker properties."""
     kafka, client = config.kafka, config.client
-    found = []
+    found: list[str] = []
     if kafka.offsets_topic_replication_factor > brokers and not config.consumer.is_used:
         found.append(
-            f"no consumer group can work: __consumer_offsets needs {kafka.offsets_topic_replication_factor} "
-            "brokers (offsets.topic.replication.factor)"
+            TooFewBrokersForGroups(
+                f"no consumer group can work: __consumer_offsets needs {kafka.offsets_topic_replication_factor} "
+                "brokers (offsets.topic.replication.factor)"
+            )
         )
     if kafka.min_insync_replicas > kafka.default_replication_factor:
         found.append(
-            f"min.insync.replicas={kafka.min_insync_replicas} does not help topics that have fewer replicas; "
-            f"default.replication.factor is {kafka.default_replication_factor}"
+            AboutDefaultReplicas(
+                f"min.insync.replicas={kafka.min_insync_replicas} does not help topics that have fewer replicas; "
+                f"default.replication.factor is {kafka.default_replication_factor}"
+            )
         )
     if "log.flush.interval.ms" in given and kafka.log_flush_scheduler_interval_us >= NEVER:
         found.append(NoEffect("log.flush.interval.ms has no effect without log.flush.scheduler.interval.ms"))

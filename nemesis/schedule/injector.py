@@ -33,6 +33,8 @@ class Injector:
         self._active: dict[int, list[Injection]] = {}
         #: The faults that were already injected, skipped or left out.
         self._done: dict[int, None] = {}
+        #: The indexes of the faults whose time or point has come.
+        self.fired: list[int] = []
         #: The number of faults that keep a node in a condition, by (condition, node).
         self._holds: dict[tuple[str, int], int] = {}
 
@@ -116,6 +118,7 @@ class Injector:
         if self._healed or index in self._done:
             return
         self._done[index] = None
+        self.fired.append(index)
         fault = self._faults[index]
         kind = KINDS[fault.kind]
         rng = self._rng(index if fault.draws is None else fault.draws)

@@ -2,10 +2,11 @@
 
 from typing import Any
 
-from fencepost.checkers.core.findings import UNKNOWN, Result
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
+from fencepost.histories.header import Header
 
 TOPIC, TOPIC_ID, KEY = "orders", "orders@1f", "orders-0"
 
@@ -18,15 +19,17 @@ class PartitionHistory:
 
     def __init__(self, isr: tuple[int, ...] = (1, 2, 3), replicas: tuple[int, ...] = (1, 2, 3), **header: Any) -> None:
         properties = {"min.insync.replicas": "2", **header.pop("properties", {})}
-        self.header = {
-            "mode": "kraft",
-            "controllers": [101, 102, 103],
-            "brokers": [1, 2, 3],
-            "voters": [101, 102, 103],
-            "properties": properties,
-            "excuses": True,
-            **header,
-        }
+        self.header = Header.of(
+            {
+                "mode": "kraft",
+                "controllers": [101, 102, 103],
+                "brokers": [1, 2, 3],
+                "voters": [101, 102, 103],
+                "properties": properties,
+                "excuses": True,
+                **header,
+            }
+        )
         self.events: list[Event] = []
         self.offset = 0
         self.ends: dict[int, int] = {}
@@ -272,7 +275,7 @@ class PartitionHistory:
     ) -> None:
         """An operation and its answer."""
         self.add(INVOKE, f, process=process, key=key, value=value)
-        self.completes(f, key, answer, result, process, **epochs)
+        self.completes(f, key, answer, {**value, **(result or {})} if f == "produce" else result, process, **epochs)
 
     def completes(
         self, f: str, key: str | None, answer: str = OK, result: Any = None, process: int = 0, **epochs: int
@@ -298,9 +301,10 @@ class PartitionHistory:
         return run_checkers(self.header, self.events, [checker for checker in CHECKERS if checker.name in names])
 
     def rules(self) -> dict[str, int]:
-        """How often each rule was violated; fails if a checker did."""
+        """How often each rule was violated; fails if a checker raised. These fragments leave claims open."""
         results = self.results()
-        assert not [note for result in results if result.verdict == UNKNOWN for note in result.notes]
+        crashes = [result.notes for result in results if result.crashed]
+        assert not crashes, crashes
         return {rule: count for result in results for rule, count in result.counts.items()}
 
     def reasons(self) -> list[str]:

@@ -5,6 +5,7 @@ import os
 import signal
 from dataclasses import replace
 
+from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.measurement import Outage
 from fencepost.harness.analysis.outages.totals import OutageStats
@@ -17,6 +18,15 @@ def _press_ctrl_c() -> None:
     assert parent is not None
     assert parent.pid is not None
     os.kill(parent.pid, signal.SIGINT)
+
+
+def claims_of(faults: int = 1, violations: int = 0) -> list[Claim]:
+    """Return the claims of a run that has checked one guarantee."""
+    controller = Claim(ClaimKind.SINGLE_CONTROLLER, rules={"ElectionSafety": Checks(3, violations)})
+    controller.count(Count.ELECTIONS, 2)
+    schedule = Claim(ClaimKind.FAULT, confirmed=1)
+    schedule.count(Count.INJECTED, faults)
+    return [controller, schedule]
 
 
 def fake_seed(item: Item) -> SeedOutcome:
@@ -37,7 +47,8 @@ def fake_seed(item: Item) -> SeedOutcome:
             "because": ["broker 1 was paused"],
         }
         later = {**violation, "rule": "LogMatching"}
-        return SeedOutcome(seed, "invalid", f"digest {seed}", [violation, later], [], reached, f"store/kraft-{seed}")
+        outcome = SeedOutcome(seed, "invalid", f"digest {seed}", [violation, later], [], reached, f"store/kraft-{seed}")
+        return replace(outcome, claims=claims_of(seed, violations=1))
     excused = (
         [
             {
@@ -51,7 +62,7 @@ def fake_seed(item: Item) -> SeedOutcome:
         if seed == 4
         else []
     )
-    return SeedOutcome(seed, "valid", f"digest {seed}", [], excused, reached)
+    return SeedOutcome(seed, "valid", f"digest {seed}", [], excused, reached, claims=claims_of(seed))
 
 
 def dying_seed(item: Item) -> SeedOutcome:
@@ -65,7 +76,7 @@ def interrupted_seed(item: Item) -> SeedOutcome:
     """As `fake_seed`, but seed 3 presses Ctrl-C, and repeats that if it has no effect."""
     if item[1] % 1_000 == 3:
         _press_ctrl_c()
-    return SeedOutcome(item[1], "valid", f"digest {item[1]}")
+    return SeedOutcome(item[1], "valid", f"digest {item[1]}", claims=claims_of())
 
 
 def trivial_seed(item: Item) -> SeedOutcome:

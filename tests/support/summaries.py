@@ -5,9 +5,10 @@ from typing import Any
 
 from fencepost.harness.analysis.causes import Causes
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
-HEADER = {"controllers": [101, 102, 103], "brokers": [1, 2, 3], "clients": [1001, 1002]}
+HEADER = Header(controllers=[101, 102, 103], brokers=[1, 2, 3], clients=[1001, 1002])
 
 
 def because(

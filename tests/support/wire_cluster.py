@@ -78,6 +78,7 @@ def assert_valid(execution: WireExecution) -> None:
     execution.finish()
     events = execution.recorder.events
     results = run_checkers(execution.header, events)
-    verdict, evidence, _ = conclude(execution.header, events, results)
+    conclusion = conclude(execution.header, events, results)
+    verdict, evidence = conclusion.verdict, conclusion.evidence
     assert not execution.context.gaps
     assert verdict == "valid", ([one.message for result in results for one in result.violations], evidence.reasons)

@@ -7,6 +7,7 @@ from checked_history import results_of
 from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
 FETCH_TIMEOUT_US = 200_000
@@ -26,15 +27,17 @@ class WrittenHistory:
         self.recorder = Recorder()
         self.now_us = 0
         ids = list(range(1, voters + 1))
-        self.header = {
-            "mode": "kraft",
-            "controllers": ids,
-            "voters": ids,
-            "brokers": [11, 12, 13],
-            "timing": {"controller_quorum_fetch_timeout_us": FETCH_TIMEOUT_US},
-            "excuses": True,
-            **header,
-        }
+        self.header = Header.of(
+            {
+                "mode": "kraft",
+                "controllers": ids,
+                "voters": ids,
+                "brokers": [11, 12, 13],
+                "timing": {"controller_quorum_fetch_timeout_us": FETCH_TIMEOUT_US},
+                "excuses": True,
+                **header,
+            }
+        )
 
     def observe(
         self,

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.requests import ApplicationReader
-from fencepost.checkers.kafka.guarantees.damage import Party
+from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.checkers.kafka.guarantees.traffic import Commit, Partition, Send, Stored
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -28,7 +28,7 @@ def began_after(reader: ApplicationReader, record: Stored) -> bool:
     return bool(reads) and reads[-1].from_offset > record.offset and not _deliveries(reader, record)
 
 
-def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence[Stored], topic: str) -> str:
+def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence[Stored], topic: str) -> Blame:
     """Explain why an input has two outputs. record: None for an id of a command. outputs: none for such ids."""
     allow = f"accept this with --allow duplicates{f':{topic}' if topic else ''}"
     deliveries = [] if record is None else _deliveries(reader, record)
@@ -73,7 +73,7 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
     )
 
 
-def reordered(reader: ApplicationReader, early: Stored, passed: Stored) -> str:
+def reordered(reader: ApplicationReader, early: Stored, passed: Stored) -> Blame:
     """Explain why the output `early` has overtaken the output `passed` of an earlier input."""
     first = next(send for send in _partition_of(reader, passed).sends if passed.record in send.records)
     if first.number < early.send.number and not first.is_idempotent:
@@ -90,7 +90,7 @@ def skipped(
     inputs: Mapping[str, Stored | None],
     sinks: list[str],
     worked_to: Mapping[str | None, int],
-) -> tuple[str, tuple[int, ...]]:
+) -> tuple[Blame, tuple[int, ...]]:
     """Explain why these inputs, by their ids, have no output. Also return the events that show it.
 
     worked_to: by partition, the offset of the last input that has an output.
@@ -123,7 +123,7 @@ def skipped(
 
 def _after_delivery(
     reader: ApplicationReader, records: Sequence[Stored], worked_to: Mapping[str | None, int]
-) -> tuple[str, tuple[int, ...]]:
+) -> tuple[Blame, tuple[int, ...]]:
     """A stop explains the skips only if one also explains the last of each partition. A filter goes on after it."""
 
     def is_explained(record: Stored) -> bool:
@@ -144,7 +144,7 @@ def _after_delivery(
     return Party.APPLICATION.blamed(f"{why} the output", advice), (commit.index, stop.index)
 
 
-def _after_attempt(send: Send, is_outbox: bool) -> str:
+def _after_attempt(send: Send, is_outbox: bool) -> Blame:
     if send.is_transactional and send.promise is None:
         return Party.APPLICATION.blamed(
             "its transaction did not commit, and the application went on",
@@ -153,7 +153,7 @@ def _after_attempt(send: Send, is_outbox: bool) -> str:
     if send.is_acknowledged and send.acks != ACKS_ALL:
         return Party.SETTING.blamed(f"its output was written with acks={send.acks}, and then lost", "Set acks=all")
     if send.is_acknowledged:
-        return "Its output was acknowledged and then lost; see NoLostWrite"
+        return Blame(None, "Its output was acknowledged and then lost; see NoLostWrite")
     return Party.APPLICATION.blamed(
         "its output was sent but not acknowledged, and the application went on",
         f"Check each delivery before you {'mark the row as sent' if is_outbox else 'commit'}",

@@ -1,8 +1,8 @@
 """The verdict about a real application, from its requests, the final logs and the header's `application`."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
 
+from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind, Count
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import Handler
@@ -16,11 +16,13 @@ from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.guarantees.checker import Guarantees
 from fencepost.checkers.kafka.guarantees.damage import Damage
-from fencepost.checkers.kafka.guarantees.losses import NOT_READ, Losses
-from fencepost.checkers.kafka.guarantees.traffic import Partition
+from fencepost.checkers.kafka.guarantees.losses import NOT_READ, Losses, promised_sends
+from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
+from fencepost.checkers.policy.causes import ALLOWED, NOT_OBSERVED, NOTHING_TO_COMPARE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 
 
@@ -47,10 +49,10 @@ class Application(Guarantees):
     reader: ApplicationReader
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return "application" in header and "client" not in header
+    def is_wanted(cls, header: Header) -> bool:
+        return header.application is not None and header.client is None
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state, ApplicationReader(header, state))
         self._facts = self.reader.facts
         self._end: Event | None = None
@@ -62,37 +64,20 @@ class Application(Guarantees):
         self._end = event
 
     def finish(self) -> Result:
-        facts = self._facts
-        for gap in facts.gaps:
-            self.gap(gap, GapKind(facts.gap_kinds.get(gap, GapKind.NOT_CHECKED)))
-        if self._end is None:
+        facts, end = self._facts, self._end
+        facts.leave_open(self.claims)
+        if end is None:
             self.gap("the run has no final logs")
             return super().finish()
-        losses = self.check_writes(self.reader.finish())
-        self._note_unchecked_writes(losses)
-        progress = Progress(self.reader, facts.ended_us or self._end.time_us)
-        if facts.ended_us is None:
-            progress.stalls.clear()
-        else:
-            self._check_progress(progress, self._end)
-        pipelines = list(self._check_pipelines(progress, self._end))
-        has_work_left = any(one.left and one not in progress.unseen for one in progress.standings)
-        if facts.verified and facts.was_stopped and has_work_left:
-            self.gap(
-                f"the command of --verify exited with code {facts.verified}, but the application was stopped "
-                "before it had caught up; use --until-caught-up",
-                GapKind.UNFINISHED,
-            )
-        elif facts.verified and facts.doubt:
-            self.gap(
-                f"the command of --verify exited with code {facts.verified}, but {facts.doubt}", GapKind.ENVIRONMENT
-            )
-        elif facts.verified:
-            how = f"The command of --verify exited with code {facts.verified}"
-            self.report(rules.VERIFIED, "An assertion of the test failed" if facts.is_assertion else how, self._end)
+        losses = self._check_own_writes()
+        progress = self._check_progress(end)
+        self._check_pipelines(progress, end)
+        self._check_verification(progress, end)
+        whole = self.turn_to(ClaimId(ClaimKind.COMPLETE_RUN))
+        whole.limits += coverage.not_covered(self.reader, losses, progress)
         has_read = any(one.advances for one in progress.standings) and facts.ended_us is not None
-        has_checked = coverage.own_records(losses) or has_read or pipelines or facts.verified is not None
-        if not (has_checked or self.gaps or self.violations):
+        has_checked = coverage.own_records(losses) or has_read or facts.pipelines or facts.verified is not None
+        if not (has_checked or self.has_gaps or self.violations):
             self.gap(
                 "the application wrote no acknowledged record and consumed none in a group, so there was nothing "
                 "to check; if its work is outside Kafka, give --verify"
@@ -103,15 +88,57 @@ class Application(Guarantees):
             for text in facts.allow
             if text.partition(":")[2] not in ("", *topics)
         ]
-        result = super().finish()
-        verified = [] if facts.verified is None else ["the test's assertions" if facts.is_assertion else "--verify"]
-        result.covered = [*coverage.covered(losses, progress), *pipelines, *verified]
-        result.not_covered = coverage.not_covered(self.reader, losses, progress)
-        return result
+        return super().finish()
+
+    def is_own(self, send: Send) -> bool:
+        """The feed and the setup send records too."""
+        return send.owner is not None
+
+    def _check_own_writes(self) -> dict[Partition, Losses]:
+        claim = self.turn_to(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION))
+        losses = self.check_writes(self.reader.finish())
+        self._note_unchecked_writes(losses)
+        for partition, found in losses.items():
+            due = set(found.compared)
+            missing = {(one.send, one.place): Count.NOT_READ for one in found.unsure}
+            missing |= {(one.send, one.place): self.lost[one.send.records[one.place]] for one in found.lost}
+            for send in filter(self.is_own, promised_sends(partition.sends)):
+                claim.count(Count.ACKNOWLEDGED, len(send.records))
+                for place in range(len(send.records)):
+                    claim.count(missing.get((send, place), Count.READ_BACK) if send in due else Count.NOT_READ)
+        sends = (send for partition in losses for send in partition.sends)
+        claim.count(Count.CHALLENGES, sum(coverage.has_met_fault(self.reader, send) for send in sends))
+        claim.waive(NOT_OBSERVED.name, claim.counts[Count.NOT_READ])
+        claim.covers += coverage.covered_writes(losses)
+        if not claim.counts[Count.ACKNOWLEDGED]:
+            claim.waive(NOTHING_TO_COMPARE.name)
+        return losses
+
+    def _check_verification(self, progress: Progress, end: Event) -> None:
+        facts = self._facts
+        if facts.verified is None:
+            return
+        claim = self.turn_to(ClaimId(ClaimKind.VERIFY))
+        claim.covers.append("the test's assertions" if facts.is_assertion else "--verify")
+        self.compared(rules.VERIFIED)
+        if facts.verified == 0:
+            return
+        failed = f"command of --verify exited with code {facts.verified}"
+        has_work_left = any(one.left and one not in progress.unseen for one in progress.standings)
+        if facts.was_stopped and has_work_left:
+            why = "the application was stopped before it had caught up; use --until-caught-up"
+            self.gap(f"the {failed}, but {why}", GapKind.UNFINISHED)
+        elif facts.doubt:
+            self.gap(f"the {failed}, but {facts.doubt}", GapKind.ENVIRONMENT)
+        else:
+            self.report(
+                rules.VERIFIED, "An assertion of the test failed" if facts.is_assertion else f"The {failed}", end
+            )
 
     def found(self, rule: Rule, damage: Damage | None, topics: Sequence[str] = ()) -> None:
         """Report a finding, or note it if `--allow` accepts it. topics: by default that of its partition."""
         if damage is not None and self._facts.allows(rule, *topics or [str(damage.key).rpartition("-")[0]]):
+            self.claim_of(rule).waive(ALLOWED.name)
             self.notes.append(f"allowed: {damage.what}")
         else:
             super().found(rule, damage)
@@ -132,7 +159,7 @@ class Application(Guarantees):
             if any(send not in self.reader.contents for send in found.compared):
                 self.gap(f"a batch for {partition.key} cannot be read, so its records were not checked")
             if (
-                self.header.get("requested_faults")
+                self.header.requested_faults
                 and not self._facts.allows(rules.LOST, partition.topic)
                 and any(send.acks == 0 and send.owner is not None for send in partition.sends)
             ):
@@ -156,10 +183,10 @@ class Application(Guarantees):
                     "acknowledgement; the application must handle such errors"
                 )
 
-    def _check_pipelines(self, progress: Progress, end: Event) -> Iterator[str]:
-        """Yield a phrase for each pipeline that was compared whole."""
+    def _check_pipelines(self, progress: Progress, end: Event) -> None:
         expect = self._facts.expect
         for (sources, sinks), texts in zip(self._facts.topics, self._facts.pipelines, strict=True):
+            claim = self.turn_to(ClaimId(ClaimKind.PIPELINE, ":".join(texts)))
             pipeline = (Pipeline if expect == "each" else Comparison)(self.reader, progress, sources, sinks, end)
             for rule, damage, topics in pipeline.findings():
                 self.found(rule, damage, topics)
@@ -168,10 +195,30 @@ class Application(Guarantees):
                     self.found(rule, damage, topics)
             for gap in pipeline.gaps:
                 self.gap(gap)
+            self.compared(rules.SKIPPED if expect == "each" else rules.SAME_OUTPUT, pipeline.compared)
+            claim.count(Count.RECORDS, pipeline.compared)
+            claim.count(Count.CHALLENGES, len(self.reader.faults))
             if pipeline.compared and not pipeline.gaps:
-                yield f"pipeline {':'.join(texts)} ({count(pipeline.compared, 'record')}, --expect {expect})"
+                claim.covers.append(f"{claim.title} ({count(pipeline.compared, 'record')}, --expect {expect})")
 
-    def _check_progress(self, progress: Progress, end: Event) -> None:
+    def _check_progress(self, end: Event) -> Progress:
+        claim = self.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))
+        progress = Progress(self.reader, self._facts.ended_us or end.time_us)
+        claim.covers += coverage.covered_groups(progress)
+        claim.count(Count.CHALLENGES, len(self.reader.faults))
+        if self._facts.ended_us is None:
+            progress.stalls.clear()
+            claim.waive(NOT_OBSERVED.name)
+            return progress
+        writers = {send.owner for each in self.reader.finish() for send in each.sends if self.is_own(send)}
+        self.compared(rules.PRODUCER_PROGRESS, len(writers))
+        self.compared(rules.CONSUMER_PROGRESS, len(coverage.checked_groups(progress)))
+        self._report_progress(progress, end)
+        if not claim.comparisons:
+            claim.waive(NOTHING_TO_COMPARE.name)
+        return progress
+
+    def _report_progress(self, progress: Progress, end: Event) -> None:
         for rule, damage in progress.stalls:
             if self._facts.doubt:
                 self.gap(f"the application made no progress, but {self._facts.doubt}", GapKind.ENVIRONMENT)

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Mapping
 
+from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.progress import Progress, end_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.losses import Losses
@@ -20,15 +21,23 @@ def own_records(losses: Mapping[Partition, Losses]) -> Counter[str]:
     return +records
 
 
-def covered(losses: Mapping[Partition, Losses], progress: Progress) -> list[str]:
-    """Return the topics and groups that were checked."""
+def covered_writes(losses: Mapping[Partition, Losses]) -> list[str]:
+    """Return a phrase for the topics whose writes were checked, if there are any."""
     topics = [f"{topic} ({count(number, 'record')})" for topic, number in own_records(losses).items()]
+    return [f"writes to {_few(topics)}"] if topics else []
+
+
+def checked_groups(progress: Progress) -> list[Standing]:
+    """Return the groups whose progress can be seen."""
+    return [one for one in progress.standings if one.partitions and one not in progress.unseen]
+
+
+def covered_groups(progress: Progress) -> list[str]:
+    """Return a phrase for the groups whose progress was checked, if there are any."""
     groups = [
-        f"{one.group.name} ({f'{one.left:,} left' if one.left else 'caught up'})"
-        for one in progress.standings
-        if one.partitions and one not in progress.unseen
+        f"{one.group.name} ({f'{one.left:,} left' if one.left else 'caught up'})" for one in checked_groups(progress)
     ]
-    return [f"{what} {_few(names)}" for what, names in (("writes to", topics), ("progress of group", groups)) if names]
+    return [f"progress of group {_few(groups)}"] if groups else []
 
 
 def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], progress: Progress) -> list[str]:
@@ -38,7 +47,7 @@ def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], p
     outputs = {topic for _, sinks in facts.topics for topic in sinks}
     read = [each.topic for each in partitions if any(one.offsets for one in each.reads)]
     written = list(own_records(losses))
-    hit = {each.topic for each in partitions if any(_met_fault(reader, send) for send in each.sends)}
+    hit = {each.topic for each in partitions if any(has_met_fault(reader, send) for send in each.sends)}
     phrases = [
         (
             "what became of the records read from {} (--pipeline, --output-ids)",
@@ -76,7 +85,8 @@ def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], p
     return found
 
 
-def _met_fault(reader: ApplicationReader, send: Send) -> bool:
+def has_met_fault(reader: ApplicationReader, send: Send) -> bool:
+    """Whether a write of the application failed, came after a restart, or was under way during a fault."""
     end_us = (send.answer or send.sent).time_us
     return send.owner is not None and (
         not send.is_acknowledged

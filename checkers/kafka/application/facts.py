@@ -2,11 +2,14 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
-from typing import Any, Self
+from typing import Self
 
+from fencepost.checkers.core.claims import ClaimId, ClaimKind, Claims
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.rules import ALLOWANCES
+from fencepost.histories.header import Header
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +24,7 @@ class Facts:
     was_stopped: it did not end by itself. must_catch_up: it was to run until it had caught up.
     is_service: it was to run until it is stopped. has_failed: one of its processes exited with an error.
     baseline: topic -> the [key, value] pairs of a run without faults. verified: the exit code of `--verify`.
+    has_verify: `--verify` was given, so `verified` must be known.
     is_assertion: `verified` stands for an assertion of a test.
     doubt: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
     committing: the groups that commit offsets in a run without faults. fed: the topics of `--feed`.
@@ -45,6 +49,7 @@ class Facts:
     baseline: Mapping[str, Sequence[Sequence[str | None]]] | None = None
     input_ids: Sequence[str] | None = None
     output_ids: Sequence[str] | None = None
+    has_verify: bool = False
     verified: int | None = None
     is_assertion: bool = False
     doubt: str | None = None
@@ -52,14 +57,21 @@ class Facts:
     fed: Sequence[str] = ()
 
     @classmethod
-    def of(cls, header: Mapping[str, Any]) -> Self:
-        given = header["application"]
+    def of(cls, header: Header) -> Self:
+        given = header.application or {}
         return cls(**{item.name: given[item.name] for item in fields(cls) if given.get(item.name) is not None})
 
     @property
     def topics(self) -> list[tuple[list[str], list[str]]]:
         """The input and the output topics of each pipeline."""
         return [(_listed(inputs), _listed(outputs)) for inputs, outputs in self.pipelines]
+
+    def leave_open(self, claims: Claims) -> None:
+        """Leave open the claims that the harness knows a gap of: that about the faults, or about the whole run."""
+        for message in self.gaps:
+            kind = GapKind(self.gap_kinds.get(message, GapKind.NOT_CHECKED))
+            about = ClaimKind.FAULT if kind.reported == GapKind.FAULT_MISSED else ClaimKind.COMPLETE_RUN
+            claims[ClaimId(about)].leave_open(Gap(kind, message))
 
     def allows(self, rule: Rule, *topics: str) -> bool:
         """Whether `--allow` accepts a violation of this rule in one of these topics."""

@@ -16,7 +16,7 @@ from fencepost.checkers.kafka.application import blame
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import KEY_ORDER, REPEATED, SKIPPED
-from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, reference
+from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Blame, Damage, reference
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
@@ -147,7 +147,7 @@ class Pipeline:
         yield from self._repeated()
         yield from self.reordered()
 
-    def _damage(self, verb: str, how: str, names: list[str], words: str, *others: int) -> Damage:
+    def _damage(self, verb: str, how: str, names: list[str], words: Blame, *others: int) -> Damage:
         record = self._inputs[names[0]][0]
         where = "" if record is None else f", the first at offset {record.offset} of {record.send.sent.key}"
         firsts = [(name, self._inputs[name][0]) for name in names[:NAMED_RECORDS]]
@@ -194,10 +194,11 @@ class Pipeline:
                 late.setdefault(topic_of(copies[0]), []).append((name, copies[0], last[lane]))
         for topic, found in late.items():
             _, early, passed = found[0]
-            words = (
+            lead = (
                 f"Its output is at offset {early.offset} of {early.send.sent.key}, and that of an earlier record "
-                f"with the same key at offset {passed.offset}. {blame.reordered(self._reader, early, passed)}"
+                f"with the same key at offset {passed.offset}"
             )
+            words = blame.reordered(self._reader, early, passed)._replace(lead=lead)
             damage = self._damage(
                 "reordered", "", [name for name, *_ in found], words, *early.send.events, *passed.send.events
             )

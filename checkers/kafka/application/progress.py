@@ -18,7 +18,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.groups import Standing, standing_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Window
 from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, PRODUCER_PROGRESS
-from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
+from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.plurals import count
@@ -190,7 +190,7 @@ class Progress:
         )
         self.stalls.append((CONSUMER_PROGRESS, damage))
 
-    def _blame(self, standing: Standing) -> str:
+    def _blame(self, standing: Standing) -> Blame:
         since_us = self._stalled_since_us(standing)
         assigned = [one for one in standing.group.membership if one.f == "app-assignment" and one.time_us > since_us]
         # A consumer that is expelled joins again over the same connection. A new process has another.
@@ -208,8 +208,8 @@ class Progress:
         if self.has_ended and not self.reader.facts.was_stopped:
             return Party.APPLICATION.blamed()
         if not standing.is_delivered:
-            return "The application or its client library is at fault: the records were there, but were not fetched"
-        return "The application or its client library is at fault: the records were fetched, but not committed"
+            return Party.APPLICATION_OR_LIBRARY.blamed("the records were there, but were not fetched")
+        return Party.APPLICATION_OR_LIBRARY.blamed("the records were fetched, but not committed")
 
     # --- producers ----------------------------------------------------------------------------------------------------
 
@@ -268,7 +268,7 @@ class Progress:
 
     def _hang(self, send: Send, what: str, evidence: str) -> None:
         what, last = f"The {send.producer} {what}", send.answer or send.sent
-        blame = f"The application or its client library is at fault: {evidence}"
+        blame = Party.APPLICATION_OR_LIBRARY.blamed(evidence)
         damage = Damage(what, blame, last, send.events, send.sent.key, records=[reference(send, 0)])
         self.stalls.append((PRODUCER_PROGRESS, damage))
 
@@ -289,9 +289,9 @@ def limit_us(reader: ApplicationReader) -> int:
 
 def _limit_ms(reader: ApplicationReader) -> int:
     header, timeouts_ms = reader.header, reader.timeouts_ms
-    names = [_CLUSTER_TIMEOUTS.get(header.get("mode", ""), ""), "replica.lag.time.max.ms"]
+    names = [_CLUSTER_TIMEOUTS.get(header.mode, ""), "replica.lag.time.max.ms"]
     if reader.groups and not timeouts_ms.get("session"):
         names.append("group.consumer.session.timeout.ms")  # with KIP-848 the broker sets it
-    cluster_ms = sum(int(header.get("properties", {}).get(name) or 0) for name in names)
+    cluster_ms = sum(int(header.properties.get(name) or 0) for name in names)
     is_silent = any(one.event.f == "power-loss" for one in reader.faults.values())
     return sum(timeouts_ms.values()) + cluster_ms + _MARGIN_MS + _SOCKET_TIMEOUT_MS * is_silent

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER, setting_that_permits_loss
 from fencepost.checkers.core.routing import handles
@@ -12,6 +12,7 @@ from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL
 
 
@@ -58,7 +59,7 @@ class ApplicationReader(Reader):
     expired: partition -> the offset below which the fault `retention` has deleted its records.
     """
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self.facts = Facts.of(header)
         self.partitions: dict[str, Partition] = {}

@@ -10,8 +10,9 @@
 - A voter or ZooKeeper server exited after one of them had lost its disk, and before the heal.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
@@ -20,6 +21,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.header import Header
 
 UNEXPLAINED_EXIT = Rule(
     "NoUnexplainedExit", "A server exits only if a fault makes it.", "Jepsen", (*KAFKA_MODES, ENSEMBLE), assumes=()
@@ -34,13 +36,15 @@ class Exits(BaseChecker):
     """Looks for the cause of each exit among the faults before it."""
 
     name = "exits"
+    claim = ClaimKind.RECOVERY
     rules = (UNEXPLAINED_EXIT,)
+    due = MappingProxyType({UNEXPLAINED_EXIT: ev.NodeStopped})
     targets = (Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
     consumes = frozenset({ev.NodeStarted.F})  # through the timeline
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._quorum: list[int] = header.get("zookeepers") or header.get("controllers") or []
+        self._quorum = header.zookeepers or header.controllers
         #: From when the node of the current event could reach the whole quorum. Its exit hides that.
         self._connected_us = 0
 
@@ -52,6 +56,7 @@ class Exits(BaseChecker):
     def _on_stopped(self, stop: ev.NodeStopped) -> None:
         start = self.state.timeline.last(stop.index, ev.NodeStarted, node=stop.node)
         started_us = 0 if start is None else start.time_us
+        self.compared(UNEXPLAINED_EXIT)
         if stop.how != "shutdown" or self._was_requested(stop, started_us):
             return
         code = "" if stop.exit_code is None else f" {_exit_words(stop.exit_code)}"
@@ -87,10 +92,10 @@ class Exits(BaseChecker):
     def _failed_start(self, start: ev.NodeStarted, stop: ev.NodeStopped) -> str | None:
         timeline, broker = self.state.timeline, stop.node
         has_served = any(seen.told_by == broker for seen in timeline.later(start.index, ev.LeaderSeen))
-        if has_served or broker not in self.header.get("brokers", ()):
+        if has_served or broker not in self.header.brokers:
             return None
         was_cut_off = self._connected_us > start.time_us
-        if not self.header.get("zookeepers"):
+        if not self.header.zookeepers:
             limit_us = self._setting_us("initial.broker.registration.timeout.ms", 60_000)
             has_timed_out = stop.time_us - start.time_us >= limit_us
             return "a fault kept it from registering" if was_cut_off and has_timed_out else None
@@ -106,7 +111,7 @@ class Exits(BaseChecker):
         return "the ZooKeeper session of its former process could still hold its id" if is_held else None
 
     def _setting_us(self, name: str, default_ms: int) -> int:
-        return int((self.header.get("properties") or {}).get(name, default_ms)) * 1_000
+        return int(self.header.properties.get(name, default_ms)) * 1_000
 
 
 def _exit_words(code: int) -> str:

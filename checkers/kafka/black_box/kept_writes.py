@@ -19,17 +19,23 @@ acknowledged 5 s before it began.
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED
+from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
+from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 GRACE_US = 5_000_000
 #: The two values of a topic. Its id is not compared.
@@ -58,14 +64,17 @@ class KeptWrites(BaseChecker):
     """Collects writes and reads, and compares them at the end of the history."""
 
     name = "kept-writes"
+    claim = ClaimKind.COMMITTED_OFFSETS
     rules = (READABLE, ACKNOWLEDGED)
+    other_claims = MappingProxyType({ACKNOWLEDGED: ClaimKind.METADATA_CONSISTENCY})
     targets = (Target.REAL_KAFKA,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        if (header.get("consumer_properties") or {}).get("enable.auto.commit") == "true":
+        if header.consumer_properties.get("enable.auto.commit") == "true":
             self.consumes = frozenset({*(self.consumes or ()), ev.Poll.F})
         self._open: dict[int, Event] = {}
+        self._balance = CommitBalance(header, state)
         self._writes: dict[Place, list[_Write]] = {}
         #: place -> (value, invocation, completion) of its last read
         self._read: dict[Place, tuple[Any, Event, Event]] = {}
@@ -85,6 +94,8 @@ class KeptWrites(BaseChecker):
         answer = event if event.type == OK else None
         if isinstance(invocation, _Writing):
             self._note(_values_written(invocation), invocation, answer)
+            if isinstance(invocation, ev.CommitOffsets) and isinstance(answer, ev.CommitOffsets):
+                self._balance.acknowledged(invocation, answer)
         elif isinstance(event, ev.Txn):
             self._note(_offsets(event.group, event.offsets), invocation, answer)
         elif isinstance(event, ev.Poll) and answer:
@@ -122,6 +133,8 @@ class KeptWrites(BaseChecker):
         if unread:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
             self.gap(f"a write was not read back at the end: {_describe(unread[0])}{more}")
+        for sentence in self._balance.settle(self.claim_of(READABLE), lambda key: topic_of(key) in deleted):
+            self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
 
     def _is_unread(self, place: Place) -> bool:
@@ -130,6 +143,10 @@ class KeptWrites(BaseChecker):
         return place[0] == "offset" and place not in self._read
 
     def _check_read(self, place: Place, value: Any, reading: Event, read: Event) -> None:
+        rule = READABLE if place[0] == "offset" else ACKNOWLEDGED
+        self.compared(rule)
+        if rule is READABLE:
+            self._balance.compared(place[1], place[2], reading)
         until_us = reading.time_us - (0 if place[0] == "offset" else GRACE_US)
         writes = self._writes.get(place, [])
         settled = [write for write in writes if write.answer is not None and write.answer.time_us < until_us]
@@ -155,8 +172,8 @@ class KeptWrites(BaseChecker):
             f"At {seconds(read.time_us)} a read showed that {_describe(place)} is {value}. But it was {done}, with an "
             f"acknowledgement at {seconds(last.answer.time_us)}, and no client is known to have {change} it since."
         )
-        rule = READABLE if place[0] == "offset" else ACKNOWLEDGED
         self.report(rule, message, read, (last.invocation.index, last.answer.index, reading.index), key=read.key)
+        self._balance.lost(last.answer.index, is_expected=not self.checks_of(rule).violated)
 
 
 def _is_overwritten(write: _Write, settled: Iterable[_Write]) -> bool:
@@ -186,7 +203,7 @@ def _values_read(read: _Reading, written: Iterable[Place]) -> dict[Place, Any]:
 
 
 def _topic_of(place: Place) -> str:
-    return place[2].rpartition("-")[0] if place[0] == "offset" else place[1]
+    return topic_of(place[2]) if place[0] == "offset" else place[1]
 
 
 def _describe(place: Place) -> str:

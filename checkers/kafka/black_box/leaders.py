@@ -8,8 +8,9 @@ Examples of violations:
   sends such requests after the workload, and only to clusters that it started itself.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
@@ -18,6 +19,7 @@ from fencepost.checkers.kafka.replication.isr_membership import ONE_LEADER
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 FORWARD = Rule(
     "MetadataGoesForward",
@@ -30,11 +32,13 @@ class ReportedLeaders(BaseChecker):
     """Checks AtMostOneLeaderPerLeaderEpoch in constant time for each event."""
 
     name = "told-leaders"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (ONE_LEADER,)
+    due = MappingProxyType({ONE_LEADER: ev.LeaderSeen})
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"leader-seen"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (partition, topic id, epoch) -> the first report of its leader
         self._named: dict[tuple[str | None, str, int], ev.LeaderSeen] = {}
@@ -43,6 +47,7 @@ class ReportedLeaders(BaseChecker):
     def _check(self, event: ev.LeaderSeen) -> None:
         epoch = event.leader_epoch
         first = self._named.setdefault((event.key, event.topic_id or "", epoch), event)
+        self.compared(ONE_LEADER)
         if first.node != event.node:
             self.report(
                 ONE_LEADER,
@@ -58,11 +63,13 @@ class ReportedEpochs(BaseChecker):
     """Checks MetadataGoesForward. It needs to know when brokers restart."""
 
     name = "told-epochs"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (FORWARD,)
+    due = MappingProxyType({FORWARD: ev.LeaderSeen})
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"leader-seen", "node-started"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: broker -> (partition, topic id) -> its report with the highest epoch
         self._newest: dict[int, dict[tuple[str | None, str], ev.LeaderSeen]] = {}
@@ -77,6 +84,7 @@ class ReportedEpochs(BaseChecker):
         about = event.key, event.topic_id or ""
         newest = reports.setdefault(about, event)
         epoch, before = event.leader_epoch, newest.leader_epoch
+        self.compared(FORWARD)
         if epoch >= before:
             reports[about] = event
             return
@@ -95,12 +103,15 @@ class StaleRequests(BaseChecker):
     """Reports every `stale-request` that was accepted."""
 
     name = "stale-requests"
+    claim = ClaimKind.EPOCH_FENCING
     rules = (EPOCH_FENCING,)
+    due = MappingProxyType({EPOCH_FENCING: ev.StaleRequest})
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"stale-request"})
 
     @handles()
     def _check(self, event: ev.StaleRequest) -> None:
+        self.compared(EPOCH_FENCING)
         if event.error is None:
             epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
             self.report(

@@ -8,8 +8,7 @@ nothing. The description must begin after both callbacks, and end before either 
 static member is exempt, because the group still lists it after it has left.
 """
 
-from typing import Any
-
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, Target
@@ -18,17 +17,19 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.header import Header
 
 
 class DescribedOwners(BaseChecker):
     """Checks each description of a group."""
 
     name = "described-owners"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (DOUBLE_OWNER,)
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"consumer-rebalanced"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (group, partition) -> consumer -> the callback that assigned it, oldest first
         self._owners: dict[tuple[str | None, str], dict[str, ev.ConsumerRebalanced]] = {}
@@ -55,6 +56,7 @@ class DescribedOwners(BaseChecker):
 
     def _check(self, partition: str, member: str, description: ev.DescribeGroup) -> None:
         """Look for a member that got the partition before `member`, to which the coordinator has assigned it."""
+        self.compared(DOUBLE_OWNER)
         callbacks = [
             callback
             for callback in self._owners.get((description.key, partition), {}).values()

@@ -5,13 +5,12 @@ verdict is UNKNOWN, and the reason names the missing right. Example: every commi
 GROUP_AUTHORIZATION_FAILED. Other operations, such as those on ACLs, are optional.
 """
 
-from typing import Any
-
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 LOGIN_REFUSED = "SASL_AUTHENTICATION_FAILED"
 #: Errors that follow from the settings of the cluster or client, even if the cluster is healthy.
@@ -61,7 +60,7 @@ class Refusals(BaseChecker):
     targets = (Target.REAL_KAFKA,)
     consumes = frozenset(_RIGHTS)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (operation, key) -> the error of its last refusal, or None once it has succeeded
         self._refused: dict[tuple[str, str], str | None] = {}

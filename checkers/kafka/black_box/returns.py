@@ -8,15 +8,16 @@ while a server is missing, the verdict is UNKNOWN. Only the workload's lasting t
 """
 
 from collections.abc import Iterator, Sequence
+from types import MappingProxyType
 from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.exits import log_words
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.recovery.liveness import ISR
-from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.event_index import NOW, EventIndex
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.histories import vocabulary as ev
@@ -46,7 +47,9 @@ class Returns(BaseChecker):
     """Compares the last polls of the brokers with the list of brokers."""
 
     name = "returns"
+    claim = ClaimKind.RECOVERY
     rules = (RETURNS, ISR)
+    due = MappingProxyType({RETURNS: ev.BrokerPolled})
     targets = (Target.REAL_KAFKA,)
     consumes = frozenset({ev.Heal.F, ev.BrokerPolled.F, ev.LeaderSeen.F})  # through the timeline
 
@@ -54,17 +57,19 @@ class Returns(BaseChecker):
         timeline, heal, end = self.state.timeline, self.state.faults.heal, self.state.faults.end
         if heal is None or end is None:
             return self.not_applicable()
-        is_polled = ev.BrokerPolled.F in self.header.get("observations", ())
-        polled = self.header.get("brokers", ()) if is_polled else ()
+        is_polled = ev.BrokerPolled.F in (self.header.observations or ())
+        polled = self.header.brokers if is_polled else ()
         due_us = heal.time_us + heal.quiet_us
         last_poll = timeline.last(NOW, ev.BrokerPolled) or heal
         observed_us = last_poll.time_us + _MISSED_POLLS_US if is_polled else end.time_us
+        self.compared(RETURNS, len(polled) + len(timeline.all(ev.NodeStopped)))
+        self.compared(ISR, len(list(_last_states(timeline))))
         for absence in absences(timeline, heal, polled, _MISSED_POLLS_US):
             words = (
                 f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} server {absence.node} "
                 f"{absence.words}"
             )
-            if min(end.time_us, observed_us) < due_us or not is_recovery_checked(self.header):
+            if min(end.time_us, observed_us) < due_us or not self.header.recovery_checked:
                 self.gap(f"{words}. The run does not show whether it recovers by {seconds(due_us)}")
                 continue
             stop = timeline.last(NOW, ev.NodeStopped, node=absence.node)

@@ -7,8 +7,7 @@ A service is checked only if requests to it kept failing for the whole recovery 
 settings.
 """
 
-from typing import Any
-
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import BaseChecker, Target
@@ -18,17 +17,19 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 
 class Services(BaseChecker):
     """Keeps the last failure of each operation after the heal, and reports at the end of the history."""
 
     name = "services"
+    claim = ClaimKind.RECOVERY
     rules = SERVICE_RULES
     targets = (Target.REAL_KAFKA,)
     consumes = frozenset({"heal", *SERVICES}) - {"delete-topic"}  # only simulated workloads test that
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._heal: ev.Heal | None = None
         #: topic -> whether every attempt to create it was refused. Requests for such a topic cannot succeed.
@@ -52,6 +53,7 @@ class Services(BaseChecker):
 
     def finish(self) -> Result:
         for (f, key, acks), last in sorted(self._refused.items()):
+            self.compared(SERVICES[f].rule)
             assert self._heal is not None
             if last is None or is_refusal(last.error) or (last.time_us < self._heal.time_us + self._heal.quiet_us):
                 continue

@@ -5,8 +5,9 @@ Kafka promises no response time, and a busy machine stalls too. So a stall is a 
 
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
@@ -17,6 +18,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 
 #: The shortest stall that is reported, and the time that the cluster gets after each fault.
@@ -36,9 +38,10 @@ class Stalls(BaseChecker):
     """Follows the polls of each broker, the writes to each partition, and the polls and commits of each group."""
 
     name = "stalls"
+    claim = ClaimKind.RECOVERY
     targets = (Target.REAL_KAFKA,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._ended: list[_Stall] = []
         #: By what stands still: the stall that no success has ended yet, and the time of the last success.

@@ -1,8 +1,8 @@
 """The verdict about a client library, from what its driver printed, its requests and the final logs."""
 
 from collections.abc import Iterator
-from typing import Any
 
+from fencepost.checkers.core.claims import ClaimId, ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.observations import NEVER
@@ -30,6 +30,7 @@ from fencepost.checkers.kafka.guarantees.losses import explain_losses, find_loss
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import AppFetch, QuietEnd
 
 
@@ -43,15 +44,14 @@ class ClientLibrary(BaseChecker):
     consumes_faults = True
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return "client" in header
+    def is_wanted(cls, header: Header) -> bool:
+        return header.client is not None
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._reports = Reports(header, state)
         self._facts = self._reports.facts
         self._end: Event | None = None
-        self._compared: dict[str, int] = {}
         #: The findings in the requests themselves that are the library's fault. They say what it did wrong.
         self._mistakes: list[tuple[Rule, Damage]] = []
 
@@ -61,32 +61,34 @@ class ClientLibrary(BaseChecker):
         self._reports.take(event)
 
     def finish(self) -> Result:
-        known = self._reports.wire.facts
-        for gap in known.gaps:
-            self.gap(gap, GapKind(known.gap_kinds.get(gap, GapKind.NOT_CHECKED)))
+        self._reports.wire.facts.leave_open(self.claims)
+        roles = [role for role in Role if self._facts.instances(role)]
         if self._end is None:
             self.gap("the run has no final logs")
         elif (damage := next(self._damage_by_the_cluster(), None)) is not None:
             self.gap(f"the library was not checked, because it is not the cause of this: {damage.what}. {damage.blame}")
         else:
-            for role in Role:
-                if self._facts.instances(role) and self._has_kept_the_protocol(role):
+            for role in roles:
+                self.turn_to(ClaimId(ClaimKind.CLIENT_LIBRARY, role.value))
+                if self._has_kept_the_protocol(role):
                     self._check_role(role, self._end)
-        # A violation or a gap ends a run early, and is the reason why the rest was not checked.
-        # A run that all faults have missed gets its gap from the suite, by which a campaign leaves it out.
-        is_missed = self.header.get("scheduled_faults") and not self._reports.wire.faults
-        for rule in () if self.gaps or self.violations or is_missed else GUARANTEES:
-            role, title, _ = GUARANTEES[rule]
-            if rule.name not in self._compared and self._applies(rule):
-                self.gap(f"{rule.name} was not checked ({role}: {title}), because the driver reported nothing for it")
-        result = super().finish()
-        result.compared = self._compared
-        result.covered = [
-            f"the {role}"
-            for role in Role
-            if any(one.role is role and rule.name in self._compared for rule, one in GUARANTEES.items())
-        ]
-        return result
+        # A violation or a gap ends a run early. A run that all faults have missed has that gap from the suite.
+        is_missed = self.header.scheduled_faults and not self._reports.wire.faults
+        is_whole = not (self.has_gaps or self.violations or is_missed)
+        for role in roles:
+            claim = self.turn_to(ClaimId(ClaimKind.CLIENT_LIBRARY, role.value))
+            if claim.comparisons:
+                claim.covers.append(f"the {role}")
+            if is_whole:
+                self._demand_guarantees(role)
+        return super().finish()
+
+    def _demand_guarantees(self, role: Role) -> None:
+        """Leave the role's claim open unless each guarantee that applies was compared."""
+        for rule, guarantee in GUARANTEES.items():
+            if guarantee.role is role and self._applies(rule) and not self.checks_of(rule):
+                what = f"{rule.name} was not checked ({role}: {guarantee.title})"
+                self.gap(f"{what}, because the driver reported nothing for it")
 
     def _applies(self, rule: Rule) -> bool:
         is_about_faults = rule in (*RECOVERS.values(), *FAILS_OVER.values())
@@ -103,7 +105,7 @@ class ClientLibrary(BaseChecker):
                 (LOST_SEND, one) for each in partitions for one in explain_losses(each, find_losses(each).lost, wire)
             ]
             for rule, damage in found:
-                party = next(party for party in Party if damage.blame.startswith(party.value))
+                party = damage.blame.party
                 if party is Party.LIBRARY:
                     self._mistakes.append((rule, damage))
                 elif party is Party.CLUSTER or rule is LOST_SEND:
@@ -138,11 +140,12 @@ class ClientLibrary(BaseChecker):
         self._leave_out_wrong_settings(role, comparison)
         for gap in comparison.gaps:
             self.gap(gap)
-        self._compared |= {rule.name: number for rule, number in (+comparison.compared).items() if self._applies(rule)}
+        for rule in filter(self._applies, comparison.compared):
+            self.compared(rule, comparison.compared[rule])
         for rule, damage in comparison.findings:
             if self._applies(rule):
                 same = (one for own, one in self._mistakes if own is rule and {*one.others} <= {*damage.others})
-                mistake = next((one.blame.split(". ")[0] for one in same), None)
+                mistake = next((one.blame.statement for one in same), None)
                 doubt = None if reports.wire.faults else "No fault was injected, so check the driver too"
                 message = ". ".join(filter(None, (damage.what, mistake, doubt)))
                 self.report(rule, message, damage.event, damage.others, key=damage.key)
@@ -174,7 +177,7 @@ class ClientLibrary(BaseChecker):
             if standing.stall is not None:
                 self._on_stall(rule, standing, standing.stall)
             elif standing.is_done and self._applies(rule) and first_fault_us <= period.start_us:
-                self._compared[rule.name] = 1
+                self.compared(rule)
             elif period.end_us - period.start_us >= standing.limit_us and not standing.is_done and not standing.waits:
                 self.gap(
                     f"the {role} was not tested {_when(period)}: the driver did not start, or got or sent no records"

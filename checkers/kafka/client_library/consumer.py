@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import FED, OUTPUT, PRODUCED, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import Role
-from fencepost.checkers.kafka.guarantees.damage import Damage
+from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
@@ -134,7 +134,7 @@ class _Partition:
         ]
         what = f"At {seconds(record.time_us)} the consumer of instance {record.instance} returned {words}"
         events = [*(one.index for one in others), *fetches[-2:]]
-        self.damage.setdefault(rule, []).append(Damage(what, "", record, events, self.key))
+        self.damage.setdefault(rule, []).append(Damage(what, NO_BLAME, record, events, self.key))
 
 
 def compare_consumers(reports: Reports) -> Comparison:
@@ -169,4 +169,4 @@ def _false_commits(instance: Instance) -> Iterator[Damage]:
                     f"At {seconds(event.time_us)} the consumer of instance {event.instance} reported that it had "
                     f"committed offset {offset} of {key}, but the coordinator had accepted no such commit from it"
                 )
-                yield Damage(what, "", event, key=key)
+                yield Damage(what, NO_BLAME, event, key=key)

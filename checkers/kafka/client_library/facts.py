@@ -1,11 +1,12 @@
 """The topics and groups of a run with a driver, and what the header's `client` says about it."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, fields
-from typing import Any, Self
+from typing import Self
 
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, ROLE_NEEDS, Role
+from fencepost.histories.header import Header
 
 #: Fencepost writes `fed` and `input`. The producer writes `produced`, and the pipeline copies `input` to `output`.
 #: The consumer reads all but `input`.
@@ -38,8 +39,8 @@ class ClientFacts:
     checked_us: int = 0
 
     @classmethod
-    def of(cls, header: Mapping[str, Any]) -> Self:
-        given = header["client"]
+    def of(cls, header: Header) -> Self:
+        given = header.client or {}
         return cls(**{item.name: given[item.name] for item in fields(cls) if item.name in given})
 
     def instances(self, role: Role) -> list[int]:

@@ -11,7 +11,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import PRODUCED, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Reports
-from fencepost.checkers.kafka.guarantees.damage import Damage
+from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
 from fencepost.checkers.kafka.guarantees.losses import find_losses
 from fencepost.checkers.kafka.guarantees.order import find_reordered
@@ -87,7 +87,7 @@ def _lost(partition: Partition, lost: Sequence[Send]) -> Damage | None:
     return Damage(
         f"{partition.key} lacks {count(len(lost), 'record')} whose send had succeeded. The first is "
         f"{first.records[0]}, which succeeded at {seconds(first.promise.time_us)}{where}{instead}",
-        "",
+        NO_BLAME,
         first.promise,
         (*first.events, *(other.send.events if other and other.send else ())),
         partition.key,
@@ -110,7 +110,7 @@ def _misplaced(partition: Partition, log: Log) -> Damage | None:
     return Damage(
         f"{count(len(wrong), 'send')} to {partition.key} succeeded with a wrong offset. The first is that of "
         f"{send.records[0]}, which reported offset {send.offset}, but the record is at offset {offset}",
-        "",
+        NO_BLAME,
         send.promise,
         send.events,
         partition.key,

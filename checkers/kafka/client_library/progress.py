@@ -73,7 +73,7 @@ def is_outage(window: Window, reports: Reports) -> bool:
     return (
         fault.duration_us >= _LASTING_US
         and has_trait(fault.f, Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS)
-        and fault.node in reports.wire.header.get("brokers", ())
+        and fault.node in reports.wire.header.brokers
     )
 
 

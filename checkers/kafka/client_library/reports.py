@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -14,6 +14,7 @@ from fencepost.checkers.kafka.guarantees.traffic import Partition, Send, Stored
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import (
     OBSERVATIONS,
     AppCommit,
@@ -109,7 +110,7 @@ class Reports:
         ApplicationReader.consumes or ()
     )
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         self.wire = ApplicationReader(header, state)
         self.facts = ClientFacts.of(header)
         self.instances = [Instance(Role(role)) for role in self.facts.roles]

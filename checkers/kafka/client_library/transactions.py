@@ -12,7 +12,7 @@ from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, partitions_of
 from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Reports, Transaction
-from fencepost.checkers.kafka.guarantees.damage import Damage
+from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
@@ -60,7 +60,7 @@ def _damage(reports: Reports, begin: DriverBegin, end: DriverEnd, wrong: list[Id
         f"At {seconds(end.time_us)} the producer of instance {end.instance} reported that the transaction "
         f"{end.transaction} was {verb}, but {len(wrong)} of its {count(len(begin.ids), 'record')} "
         f"{'is' if len(wrong) == 1 else 'are'} {state}" + (f". It happened {count(more, 'more time')}" if more else ""),
-        "",
+        NO_BLAME,
         end,
         [begin.index, *requests],
         OUTPUT,

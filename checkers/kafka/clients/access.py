@@ -17,8 +17,8 @@ checked, because they do not report what they have applied.
 """
 
 from collections.abc import Iterable, Iterator
-from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -29,6 +29,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.acl_patterns import covers
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 DENIAL = Rule(
     "DenialEnforced",
@@ -45,17 +46,18 @@ Checked = ev.Produce | ev.Poll | ev.CommitOffsets | ev.FetchOffsets | ev.Describ
 
 
 class DenialEnforced(BaseChecker):
-    """`header["principals"]` lists the principal of each client, in the order of the clients."""
+    """`header.principals` lists the principal of each client, in the order of the clients."""
 
     name = "access"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (DENIAL,)
     needs = frozenset({"metadata-applied"})
     consumes = frozenset({ev.CreateAcl.F})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._principals: tuple[str, ...] = tuple(header["principals"])
-        self._applied = dict.fromkeys(header.get("brokers") or (), 0)
+        self._principals: tuple[str, ...] = tuple(header.principals)
+        self._applied = dict.fromkeys(header.brokers, 0)
         self._stopped: set[int] = set()
         #: The end offset of the records seen so far. Each record counts once, although several controllers apply it.
         self._known_end = 0
@@ -70,9 +72,9 @@ class DenialEnforced(BaseChecker):
         self._open: dict[int, tuple[Event, dict[Denial, int]]] = {}
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         """Only if the header names the clients' principals, and the brokers have an authorizer."""
-        return bool(header.get("principals")) and (header.get("properties") or {}).get("authorizer.class.name") != ""
+        return bool(header.principals) and header.properties.get("authorizer.class.name") != ""
 
     # --- the denials in force -------------------------------------------------------------------------------------
 
@@ -141,6 +143,7 @@ class DenialEnforced(BaseChecker):
         principal = self._principals[event.process % len(self._principals)]
         for operation, resource_type, name in needed_permissions(invocation, event):
             for denial, index in bound.items():
+                self.compared(DENIAL)
                 if self._in_force.get(denial) == index and _denies(denial, principal, operation, resource_type, name):
                     self.report(
                         DENIAL,

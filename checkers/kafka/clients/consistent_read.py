@@ -8,8 +8,8 @@ orders-0 from a replaced leader. A later poll returns "p2-4" at offset 9 of the 
 """
 
 from collections import defaultdict
-from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -21,6 +21,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, OK, Event
+from fencepost.histories.header import Header
 
 CONSISTENT = Rule(
     "ConsistentRead", "A record that a consumer has read stays at its offset.", "TLA+", assumes=INTACT_RECORDS
@@ -31,11 +32,12 @@ class ConsistentRead(BaseChecker):
     """Checks at every read. Records read from a replaced leader are checked again whenever a leader starts."""
 
     name = "consistent-read"
+    claim = ClaimKind.ACKNOWLEDGED_RECORDS
     rules = (CONSISTENT,)
     is_local = True
     needs = frozenset({"log-append", "leader-start", "metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: partition -> offset -> (the entry that was read, the read)
         self._first_reads: dict[str, dict[int, tuple[LogEntry, Event]]] = defaultdict(dict)
@@ -53,6 +55,7 @@ class ConsistentRead(BaseChecker):
         self._read(event.key, event.topic_id, event.records, event)
 
     def _read(self, key: str, topic_id: str | None, records: ev.Records, event: Event) -> None:
+        self.compared(CONSISTENT, len(records))
         for offset, record in records:
             written = self.state.ledger.written(key, record)
             if len(written) == 1:
@@ -103,7 +106,7 @@ class ConsistentRead(BaseChecker):
                     key=partition.key,
                 )
             else:
-                self.skip(CONSISTENT, LOST_WITH_LOG)
+                self.withdraw(CONSISTENT, LOST_WITH_LOG)
             if not required:
                 return
         if before is None or before[0] is not entry:
@@ -138,7 +141,7 @@ class ConsistentRead(BaseChecker):
         if held == entry.record:
             return
         if not self.state.ledger.is_required(partition, entry, event):
-            self.skip(CONSISTENT, LOST_WITH_LOG)
+            self.withdraw(CONSISTENT, LOST_WITH_LOG)
             return
         difference = "with a log that ends before that record" if held is None else f"with {held} at that offset"
         self.report(

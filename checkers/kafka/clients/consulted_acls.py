@@ -11,8 +11,9 @@ brokers report that. Others have it 0.3 s after its creation if there has been n
 after a time without faults. Until then, and after an indeterminate deletion, a missing check is only counted.
 """
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, ZK, Rule
@@ -25,6 +26,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 CONSULTED = Rule("AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11")
 
@@ -47,19 +49,20 @@ class ConsultedAcls(BaseChecker):
     """Takes constant time for each event, unless a check is missing."""
 
     name = "consulted-acls"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (CONSULTED,)
     views = (View.WHOLE,)
     needs = frozenset({"authorised"})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         return DenialEnforced.is_wanted(header) and has_known_timing(header)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._principals: tuple[str, ...] = tuple(header["principals"])
-        self._super_users = [user.strip() for user in header["properties"].get("super.users", "").split(";")]
-        consumer = header.get("consumer_config") or {}
+        self._principals: tuple[str, ...] = tuple(header.principals)
+        self._super_users = [user.strip() for user in header.properties.get("super.users", "").split(";")]
+        consumer = header.consumer_config
         uses_zookeeper = consumer.get("offsets.storage") == "zookeeper" or consumer.get("dual.commit.enabled") == "true"
         #: Consumers before Kafka 0.9 can do these operations without a broker.
         self._unchecked = ("commit-offsets", "fetch-offsets") if uses_zookeeper else ()
@@ -127,6 +130,8 @@ class ConsultedAcls(BaseChecker):
         for operation, resource_type, name in needed_permissions(invocation, event):
             resource = f"{resource_type}:{name}"
             acls = self._acls.get(resource)
+            if acls:
+                self.compared(CONSULTED)
             if not acls or self._decided.get((principal, operation, resource), -1) > invocation.index:
                 continue
             if principal in self._super_users:
@@ -134,7 +139,7 @@ class ConsultedAcls(BaseChecker):
             certain = [one for one in acls.values() if not one.is_in_doubt]
             created = next((one.event for one in certain if self._has_spread(one, invocation)), None)
             if created is None:
-                self.skip(CONSULTED, NOT_YET_DUE if certain else NOT_OBSERVED)
+                self.withdraw(CONSULTED, NOT_YET_DUE if certain else NOT_OBSERVED)
             else:
                 self.report(
                     CONSULTED,
@@ -151,16 +156,16 @@ class ConsultedAcls(BaseChecker):
         header, timeline, spread_us = self.header, self.state.timeline, created.event.time_us + _SPREAD_US
         if spread_us <= min(self._first_fault_us, request.time_us):
             return True
-        brokers = sorted({*header["brokers"], *(state.node for state in timeline.all(ev.BrokerState))})
-        if header.get("mode") == KRAFT and created.event.index < request.index:
+        brokers = sorted({*header.brokers, *(state.node for state in timeline.all(ev.BrokerState))})
+        if header.mode == KRAFT and created.event.index < request.index:
             running = [broker for broker in brokers if not timeline.stopped(broker, request.index)]
             last = [timeline.earlier(request.index, ev.MetadataApplied, node=broker) for broker in running]
             ends = [next((one.end_offset for one in each if one.role == "broker"), -1) for each in last]
             return min(ends, default=-1) >= created.end
-        if header.get("mode") != ZK or created.event.key in self._unnotified:
+        if header.mode != ZK or created.event.key in self._unnotified:
             return False
-        settle_us = sum(header["recovery_us"].get(name, 0) for name in ("connections", "quorum", "brokers"))
-        needs = Needs((*brokers, *header["zookeepers"]), settle_us=settle_us, not_before_us=spread_us)
+        settle_us = sum(header.recovery_us.get(name, 0) for name in ("connections", "quorum", "brokers"))
+        needs = Needs((*brokers, *header.zookeepers), settle_us=settle_us, not_before_us=spread_us)
         return self.state.faults.ready_since(needs) <= request.time_us
 
 

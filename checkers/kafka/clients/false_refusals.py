@@ -25,8 +25,8 @@ continues.
 """
 
 import re
-from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -36,6 +36,7 @@ from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 FALSE_REFUSAL = Rule(
     "NoFalseRefusal",
@@ -65,18 +66,19 @@ class FalseRefusals(BaseChecker):
     """Takes constant time for each event."""
 
     name = "false-refusals"
+    claim = ClaimKind.RECOVERY
     rules = (FALSE_REFUSAL,)
     views = (View.WHOLE,)
     needs = frozenset({"authorised", "log-truncate"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: A broker records no decision about a resource without ACLs.
-        self._denies_unseen = (header.get("properties") or {}).get("allow.everyone.if.no.acl.found") != "true"
+        self._denies_unseen = header.properties.get("allow.everyone.if.no.acl.found") != "true"
         #: resource (`topic:orders`) -> when a broker last denied it
         self._denied_us: dict[str, int] = {}
         #: A process id modulo this number is its client.
-        self._clients = max(1, len(header.get("clients") or ()))
+        self._clients = max(1, len(header.clients))
         self._heal: ev.Heal | None = None
         self._has_recovered = False
         #: topic -> its last acknowledged creation before the heal
@@ -120,7 +122,7 @@ class FalseRefusals(BaseChecker):
     @handles()
     def _on_missing_topic(self, event: _OnMissingTopic) -> None:
         # An application's request can be malformed in ways that the history does not show.
-        has_only_name = isinstance(event, ev.DeleteTopic | ev.DescribeConfig) and "application" not in self.header
+        has_only_name = isinstance(event, ev.DeleteTopic | ev.DescribeConfig) and self.header.application is None
         if event.error not in _NOT_FOR_MISSING_TOPICS and not (
             has_only_name and f"{event.error}".startswith("INVALID_")
         ):
@@ -188,7 +190,7 @@ class FalseRefusals(BaseChecker):
             )
             self._first_creations[event.key] = event if is_new else None
         elif event.type == OK:
-            servers = [node for role in ("brokers", "controllers", "zookeepers") for node in self.header.get(role, ())]
+            servers = self.header.servers
             if self.state.faults.healthy_since(servers) == 0:
                 self._created_early.add(event.key)
             elif self._heal is None:
@@ -243,6 +245,7 @@ class FalseRefusals(BaseChecker):
                 self._last_writes[writer] = event
                 self._in_doubt.discard(writer)
         else:
+            self.compared(FALSE_REFUSAL)
             why = self._why_false(event, key, self._is_late.get(process, False))
             if why is not None:
                 message = f"A client's {event.f} {key} was refused with {event.error}, {why}"
@@ -279,9 +282,9 @@ class FalseRefusals(BaseChecker):
             return "although the client had sent its batches in order"
         writer = event.process % self._clients, key
         if self._has_leader_lacked(event, self._last_writes.get(writer)):
-            self.skip(FALSE_REFUSAL, LOST_WITH_LOG)
+            self.withdraw(FALSE_REFUSAL, LOST_WITH_LOG)
         elif writer in self._in_doubt:
-            self.skip(FALSE_REFUSAL, NOT_OBSERVED)
+            self.withdraw(FALSE_REFUSAL, NOT_OBSERVED)
         else:
             return "although none of the client's writes to that partition had failed or was lost since its last one"
         return None
@@ -299,11 +302,11 @@ class FalseRefusals(BaseChecker):
             resources = [resource for resource in self._denied_us if resource.startswith("topic:")]
         else:
             resources = [f"topic:{name}"]
-        since_us = since.time_us - (self.header.get("recovery_us") or {}).get("clients", 0)
+        since_us = since.time_us - self.header.recovery_us.get("clients", 0)
         if any(self._denied_us.get(resource, since_us - 1) >= since_us for resource in resources):
             return True
         if self._denies_unseen:
-            self.skip(FALSE_REFUSAL, NOT_OBSERVED)
+            self.withdraw(FALSE_REFUSAL, NOT_OBSERVED)
         return self._denies_unseen
 
     def _has_leader_lacked(self, refused: ev.Produce, last: ev.Produce | None) -> bool:

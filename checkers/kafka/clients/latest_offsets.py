@@ -9,8 +9,9 @@ again. After a loss of records, or a leader's restart within its epoch (ZooKeepe
 committed afterwards. At read_committed the response is the last stable offset, which `LsoIsRight` checks.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -20,6 +21,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.header import Header
 
 RULE = Rule(
     "LatestOffsetCommitted",
@@ -33,11 +35,13 @@ class LatestOffsets(BaseChecker):
     """Checks the rule at each response."""
 
     name = "latest-offsets"
+    claim = ClaimKind.ACKNOWLEDGED_RECORDS
     rules = (RULE,)
+    due = MappingProxyType({RULE: ev.ListOffsets})
     is_local = True
     needs = frozenset({"leader-start", "high-watermark"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: partition -> the highest high watermark of any replica of that name
         self._highest: dict[str | None, int] = {}
@@ -57,6 +61,7 @@ class LatestOffsets(BaseChecker):
     def _check(self, event: ev.ListOffsets) -> None:
         invoked, offset, epoch = self._invoked.pop(event.process), event.offset, event.leader_epoch
         words = f"At {seconds(event.time_us)} the leader of {event.key} in epoch {epoch} listed offset {offset}"
+        self.compared(RULE)
         highest = self._highest.get(event.key, 0)
         if offset > highest:
             self.report(RULE, f"{words}, but no high watermark was above {highest}", event)
@@ -68,9 +73,9 @@ class LatestOffsets(BaseChecker):
             if not marks:
                 continue
             if any(marks[-1].event < loss.start.event.index for loss in partition.losses()):
-                self.skip(RULE, LOST_WITH_LOG)
+                self.withdraw(RULE, LOST_WITH_LOG)
             elif any(start.resumed and marks[-1].event < start.event.index for start in partition.starts):
-                self.skip(RULE, RESUMED_EPOCH)
+                self.withdraw(RULE, RESUMED_EPOCH)
             else:
                 message = f"{words}, but {marks[-1].end} records were committed before the request"
                 self.report(RULE, message, event, (marks[-1].event,))

@@ -19,6 +19,7 @@ Reads are checked in `metadata.reads`, because a broker answers them from its ow
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
@@ -30,6 +31,7 @@ from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 
 LINEARIZABLE = Rule(
@@ -102,11 +104,12 @@ class ClientMetadata(BaseChecker):
     """Checks at the end of the history."""
 
     name = "client-metadata"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (LINEARIZABLE,)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     needs = frozenset({"metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._open: dict[int, _Write] = {}
         #: (f, key) -> the writes
@@ -114,7 +117,7 @@ class ClientMetadata(BaseChecker):
         self._records: list[_Record] = []
         self._names: dict[str, str] = {}
         self._last: Event | None = None
-        self._with_zookeeper = header.get("mode") in ("zk", "migration")
+        self._with_zookeeper = header.mode in ("zk", "migration")
 
     @handles()
     def _on_write(self, event: _Change) -> None:
@@ -207,6 +210,7 @@ class ClientMetadata(BaseChecker):
         return begun[0].invocation, record.committed, True
 
     def _check(self, appends: list[Operation], names: dict[str, list[Operation]], end: Event) -> None:
+        self.compared(LINEARIZABLE, len(appends))
         for _, counterexample in linearizable(appends, _LOG).counterexamples:
             self._report(counterexample, "the order in which they were committed", end)
         for name, operations in names.items():

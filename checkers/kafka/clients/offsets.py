@@ -24,6 +24,7 @@ partition more than once is counted as not checked.
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -37,6 +38,7 @@ from fencepost.checkers.policy.causes import RESUMED_EPOCH
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
@@ -103,12 +105,13 @@ class ClientOffsets(BaseChecker):
     """Checks each group, epoch and partition at the end of the history."""
 
     name = "client-offsets"
+    claim = ClaimKind.COMMITTED_OFFSETS
     rules = (OFFSETS, GENERATIONS)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._in_zookeeper = (header.get("consumer_config") or {}).get("offsets.storage") == ZOOKEEPER
+        self._in_zookeeper = header.consumer_config.get("offsets.storage") == ZOOKEEPER
         self._open: dict[int, Event] = {}
         #: (group, coordinator epoch) -> the accepted commits, by the offset of their last record
         self._accepted: dict[tuple[str, int], dict[int, _Accepted]] = {}
@@ -182,11 +185,13 @@ class ClientOffsets(BaseChecker):
             resolved = sum(accepted.ret is None for commits in self._accepted.values() for accepted in commits.values())
             for (group, epoch), fetches in self._fetched.items():
                 if self._is_loaded_once(group, epoch):
+                    self.compared(OFFSETS)
                     self._check(group, epoch, fetches, self._last)
                 else:
                     self.skip(OFFSETS, RESUMED_EPOCH)
             for (group, epoch), joins in self._joins.items():
                 if self._is_loaded_once(group, epoch):
+                    self.compared(GENERATIONS)
                     self._check_generations(group, epoch, joins, self._last)
                 else:
                     self.skip(GENERATIONS, RESUMED_EPOCH)

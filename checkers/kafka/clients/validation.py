@@ -7,8 +7,9 @@ sets min.insync.replicas=0 for orders, and the request succeeds. From then on ac
 
 import re
 from collections.abc import Sequence
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
@@ -16,6 +17,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.header import Header
 
 REFUSED = Rule(
     "InvalidRequestRefused",
@@ -33,14 +35,16 @@ class InvalidRequestRefused(BaseChecker):
     """Takes constant time per event."""
 
     name = "validation"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (REFUSED,)
+    due = MappingProxyType({REFUSED: ev.CreateTopic | ev.AlterConfig | ev.Reassign})
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     views = (View.WHOLE,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: The header's brokers and all nodes that start later, because brokers may be added.
-        self._brokers: set[int] = set(header.get("brokers") or ())
+        self._brokers: set[int] = set(header.brokers)
         #: process -> its request
         self._open: dict[int, ev.CreateTopic | ev.AlterConfig | ev.Reassign] = {}
 
@@ -56,6 +60,7 @@ class InvalidRequestRefused(BaseChecker):
         invocation = self._open.pop(event.process, None)
         if invocation is None or event.type != OK:
             return
+        self.compared(REFUSED)
         why = self._request_error(invocation)
         if why is not None:
             self.report(

@@ -6,8 +6,9 @@ a transaction which is then aborted. If broker 2 becomes the coordinator, the gr
 The rule knows the keys of records that the history names `key=value`, as those of the internal topics.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -16,6 +17,7 @@ from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 COMPACTION = Rule(
     "CompactionKeepsLatest",
@@ -29,10 +31,12 @@ class Compactions(BaseChecker):
     """Each compaction costs one pass over the replica's log."""
 
     name = "compactions"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (COMPACTION,)
+    due = MappingProxyType({COMPACTION: ev.LogCompacted})
     needs = frozenset({"log-compacted"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._transactions = LogTransactions()
 
@@ -44,6 +48,7 @@ class Compactions(BaseChecker):
     @handles()
     def _on_compacted(self, event: ev.LogCompacted) -> None:
         log = self.state.ledger.of(event).replica(event.node)
+        self.compared(COMPACTION)
         if (mistake := self._first_mistake(event, log)) is not None:
             self.report(
                 COMPACTION,

@@ -14,8 +14,10 @@ not remember the removed batches.
 """
 
 from collections.abc import Sequence
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
@@ -26,6 +28,7 @@ from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
 
 LOG_STATE = Rule(
     "LogStateMatchesLog",
@@ -59,9 +62,18 @@ class DerivedFromLogs(RowChecker):
     """Each report costs one pass over the replica's log."""
 
     name = "derived-from-logs"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (LOG_STATE, GROUP_STATE, TRANSACTION_STATE, REPLAY)
+    other_claims = MappingProxyType(
+        {
+            GROUP_STATE: ClaimKind.COMMITTED_OFFSETS,
+            TRANSACTION_STATE: ClaimKind.TRANSACTIONS,
+            REPLAY: ClaimKind.CONSUMER_GROUPS,
+        }
+    )
+    due = MappingProxyType({LOG_STATE: ev.LeaderStart, TRANSACTION_STATE: ev.TxnCoordinatorLoaded})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._batches = ProducerBatches()
         #: log -> its end offset at an expiry -> the expired producers. A replica that replays its log has them again.

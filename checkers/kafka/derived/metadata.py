@@ -18,8 +18,10 @@ indeterminate is counted as `not-observed`, until the broker restarts or a later
 
 from collections.abc import Collection, Mapping
 from itertools import takewhile
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
@@ -33,6 +35,7 @@ from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 METADATA = Rule(
     "MetadataMatchesRecords",
@@ -55,20 +58,27 @@ class Images(RowChecker):
     """Checks KRaft images. Each report costs time in proportion to its rows."""
 
     name = "derived-images"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (METADATA,)
+    due = MappingProxyType({METADATA: ev.ControllerRenounced | ev.QuietEnd})
     views = (View.QUORUM,)
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return header.get("mode") != "zk"
+    def is_wanted(cls, header: Header) -> bool:
+        return header.mode != "zk"
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._replay = MetadataReplay(on_zookeeper=False)
         #: The end of the last batch that any node has applied, and of the last one whose records the history has.
         self._applied_end = self._replayed_end = 0
         #: The images of brokers that are ahead of every controller. Only controllers report records.
         self._waiting: list[ev.DerivedState] = []
+
+    @property
+    def is_applicable(self) -> bool:
+        """A migration can end before its quorum has had a controller. No node has an image then."""
+        return bool(self.state.timeline.all(ev.ControllerClaimed)) and super().is_applicable
 
     def finish(self) -> Result:
         for _ in self._waiting:
@@ -103,7 +113,9 @@ class Images(RowChecker):
             self.skip(METADATA, QUORUM_WIPED)
             return
         replays = [replay_branch(branch) for branch in branches]
-        if event.rows not in replays:
+        if event.rows in replays:
+            self.compared(METADATA)
+        else:
             source = "a replay of the records that it has applied"
             self.compare(METADATA, event, event.rows, replays[0], source, is_on_one_branch=True)
 
@@ -115,15 +127,17 @@ class ZkCaches(RowChecker):
     """Checks the caches of ZooKeeper mode. Each report costs time in proportion to its rows."""
 
     name = "derived-caches"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (METADATA,)
+    due = MappingProxyType({METADATA: ev.ControllerReady})
     views = (View.ZOOKEEPER,)
     consumes = frozenset({ev.DeleteTopic.F})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return header.get("mode") == "zk"
+    def is_wanted(cls, header: Header) -> bool:
+        return header.mode == "zk"
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._replay = MetadataReplay(on_zookeeper=True)
         self._claims: dict[int | None, Event] = {}
@@ -174,10 +188,10 @@ class ZkCaches(RowChecker):
 
     def _check_notified(self, report: ev.DerivedState) -> None:
         """Compare what a broker reads from ZooKeeper itself. The quorum's controller may die before it notifies."""
-        controllers, faults = self.header["controllers"], self.state.faults
+        controllers, faults = self.header.controllers, self.state.faults
         claims = [claim for claim in self.state.timeline.all(ev.ControllerClaimed) if claim.node in controllers]
-        nodes = (report.node, *self.header["zookeepers"], *(claim.node for claim in claims[-1:]))
-        if faults.ready_since(Needs(nodes, settle_us=self.header["recovery_us"]["connections"])) > report.time_us:
+        nodes = (report.node, *self.header.zookeepers, *(claim.node for claim in claims[-1:]))
+        if faults.ready_since(Needs(nodes, settle_us=self.header.recovery_us["connections"])) > report.time_us:
             self.skip(METADATA, POSTPONED)
             return
         changed = self._changed_since(report.time_us - GRACE_US)
@@ -199,7 +213,7 @@ class ZkCaches(RowChecker):
         return changed
 
     def _check(self, report: ev.DerivedState, prefixes: tuple[str, ...], changed: Collection[str]) -> None:
-        """Compare the rows with these prefixes that have not changed."""
+        """Compare the rows with these prefixes that have not changed. A report that passes only in part is skipped."""
         being_deleted = self._rows_being_deleted()
         if report.what == _CACHE:
             hosted = self._hosted_topics(report.node, {*changed, *being_deleted})
@@ -207,11 +221,15 @@ class ZkCaches(RowChecker):
         rows, expected = (_only(each, prefixes, changed) for each in (report.rows, self._replay.rows))
         if report.what == _CACHE:
             expected |= {name: _UNKNOWN_EPOCH for name in expected if name.startswith("broker/")}
+        reason = None
         for name in sorted(name for name in {*rows, *expected} if rows.get(name) != expected.get(name)):
             if name in being_deleted or (report.what == _CACHE and self._may_be_unnotified(name, report)):
-                self.skip(METADATA, DELETED_TOPIC if name in being_deleted else NOT_OBSERVED)
+                reason = DELETED_TOPIC if name in being_deleted else NOT_OBSERVED
                 rows[name] = expected[name] = None
-        self.compare(METADATA, report, rows, expected, "the znodes")
+        if reason is not None and rows == expected:
+            self.skip(METADATA, reason)
+        else:
+            self.compare(METADATA, report, rows, expected, "the znodes")
 
     def _may_be_unnotified(self, row: str, report: ev.DerivedState) -> bool:
         """Whether the broker may have had no reason to read the row's znode since its last change."""
@@ -224,7 +242,7 @@ class ZkCaches(RowChecker):
             if change.index < invocation.index and completion.time_us < report.time_us - GRACE_US:
                 return False
         # A broker that starts may read from a ZooKeeper server that lags, until the ensemble drops that server.
-        lag_us = (self.header.get("recovery_us") or {}).get("quorum", 0)
+        lag_us = self.header.recovery_us.get("quorum", 0)
         start = self.state.timeline.last(report.index, ev.NodeStarted, node=report.node)
         return start is None or start.time_us <= change.time_us + lag_us
 

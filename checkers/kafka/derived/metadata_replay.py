@@ -11,6 +11,7 @@ from fencepost.checkers.kafka.derived.rows import Rows
 from fencepost.checkers.state.metadata_branches import Branch
 from fencepost.checkers.state.metadata_view import BrokerChange, MetadataView, PartitionChange
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 _ACL_FIELDS = ("principal", "operation", "permission", "resource_type", "resource_name")
 
@@ -112,7 +113,7 @@ class MetadataReplay:
 
 def replay_branch(branch: Branch) -> Rows:
     """Return the rows after all batches of a branch of a quorum's log."""
-    view, replay = MetadataView({}), MetadataReplay(on_zookeeper=False)
+    view, replay = MetadataView(Header()), MetadataReplay(on_zookeeper=False)
     for event in branch:
         view.take(event)
         replay.take(event, view)

@@ -10,14 +10,17 @@ A ZooKeeper server's sessions are compared with the history: a tree has no sessi
 """
 
 from collections.abc import Mapping
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 #: `table/key` -> value
 Rows = dict[str, Any]
@@ -40,7 +43,8 @@ class RowChecker(BaseChecker):
         source: str,
         is_on_one_branch: bool = False,
     ) -> None:
-        """Report a violation unless `rows` equals `expected`. source: where `expected` comes from, for the message."""
+        """Count a check, and report it unless `rows` equals `expected`. source: where `expected` comes from."""
+        self.compared(rule)
         if rows == expected:
             return
         names = sorted(name for name in {**rows, **expected} if rows.get(name) != expected.get(name))
@@ -71,10 +75,12 @@ class Indexes(RowChecker):
     """Each report costs time in proportion to its rows and to the number of sessions."""
 
     name = "derived-indexes"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (INDEX,)
+    due = MappingProxyType({INDEX: ev.ControllerReady | ev.QuietEnd})
     views = (View.WHOLE,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: session -> the zxid that closed it
         self._closed: dict[int, int] = {}
@@ -89,6 +95,8 @@ class Indexes(RowChecker):
         if event.source is None:
             return
         self.compare(INDEX, event, event.rows, event.source, "a scan of its source")
-        closed = [one for one in event.sessions or () if self._closed.get(one, event.offset + 1) <= event.offset]
+        if not event.sessions:
+            return
+        closed = [one for one in event.sessions if self._closed.get(one, event.offset + 1) <= event.offset]
         rows = {f"session/{session}": "open" for session in closed}
         self.compare(INDEX, event, rows, {}, "the transactions that it has applied")

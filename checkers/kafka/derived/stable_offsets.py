@@ -8,8 +8,9 @@ none. So each first offset has a lowest and a highest right value; without compa
 """
 
 from collections.abc import Sequence
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -19,6 +20,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 LSO = Rule(
     "LsoIsRight",
@@ -32,10 +34,12 @@ class StableOffsets(BaseChecker):
     """Checks the replicas' reports, and every response to a read_committed consumer."""
 
     name = "stable-offsets"
+    claim = ClaimKind.TRANSACTIONS
     rules = (LSO,)
+    due = MappingProxyType({LSO: ev.StableRead})
     needs = frozenset({ev.DerivedState.F})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._transactions = LogTransactions()
 
@@ -51,6 +55,7 @@ class StableOffsets(BaseChecker):
     def _check_report(self, event: ev.DerivedState) -> None:
         if event.what != "log" or (event.key not in self._transactions.keys and event.transactions is None):
             return
+        self.compared(LSO)
         log, reported = self._log(event), event.transactions or {}
         replay = self._transactions.of(event.key, log)
         if reported:
@@ -61,6 +66,7 @@ class StableOffsets(BaseChecker):
 
     @handles()
     def _check_read(self, event: ev.StableRead) -> None:
+        self.compared(LSO)
         log, end = self._log(event), event.end_offset
         replay = self._transactions.of(event.key, log)
         self._check_stable_offset(event, log, replay, event.high_watermark, event.last_stable_offset)

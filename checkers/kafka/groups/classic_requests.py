@@ -19,9 +19,10 @@ what it has loaded.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from types import MappingProxyType
 from urllib.parse import unquote
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
@@ -34,6 +35,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 
 _FENCING_ERRORS = ("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_INSTANCE_ID")
 
@@ -80,10 +82,12 @@ class ClassicRequests(ExchangeChecker):
     """Takes constant time for each heartbeat, and one pass over the members for each generation."""
 
     name = "classic-requests"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE, DECIDED, IN_USE)
+    due = MappingProxyType({FOLLOWS: ev.GroupGeneration})
     needs = frozenset({ev.GroupRequest.F})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (coordinator, group id) -> the group, while it is known to be a classic one
         self._groups: dict[tuple[int, str], _Group] = {}
@@ -131,6 +135,7 @@ class ClassicRequests(ExchangeChecker):
             event.leader,
             storing=before.storing if before else set(),
         )
+        self.compared(FOLLOWS)
         if before is not None and (problem := _generation_problem(before, event)):
             self.report_coordinator(FOLLOWS, f"began generation {event.generation} {problem}", event, before.began)
 
@@ -141,6 +146,8 @@ class ClassicRequests(ExchangeChecker):
         group.assignment = given = dict(event.assignment)
         group.storing.clear()
         did = f"gave generation {event.generation} the assignment {given}"
+        self.compared(FOLLOWS)
+        self.compared(DECIDED)
         if event.generation != group.generation or group.is_rebalancing:
             self.report_coordinator(FOLLOWS, f"{did}, although the next rebalance had begun", event, group.began)
         elif not any(given == {one: sent.get(one, []) for one in group.members} for sent in group.proposals):
@@ -184,15 +191,17 @@ class ClassicRequests(ExchangeChecker):
         group.waiting.pop(request.request, None)
         if is_stored := _has_waited_for_write(group, request, response):
             group.storing.remove(request.instance)
+        self.compared(TRUE_RESPONSE)
         if response.error in _FENCING_ERRORS and self.state.exchanges.handled_at(ev.GroupRequest, response) is request:
             self._check_refusal(group, request, response)
         elif is_stored and request.member == response.member and request.member in group.members:
-            self.skip(TRUE_RESPONSE, NOT_OBSERVED)
+            self.withdraw(TRUE_RESPONSE, NOT_OBSERVED)
         elif response.error is None and (problem := _response_problem(group, request, response)):
             did = f"accepted the {api} of member {response.member or request.member}"
             self.report_coordinator(TRUE_RESPONSE, f"{did}, {problem}", response, request, group.began)
 
     def _check_refusal(self, group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> None:
+        self.compared(SPURIOUS)
         is_member = request.member in group.members and request.instance in (None, self._instances.get(request.member))
         if is_member and (request.api in ("join", "leave") or request.generation == group.generation):
             did = f"refused the {request.api} of member {request.member} with {response.error}"
@@ -205,6 +214,7 @@ class ClassicRequests(ExchangeChecker):
         group = self._groups.get((event.node, event.key))
         if group is None or (event.generation < 0 and (not group.members or isinstance(event, ev.TxnOffsetsAccepted))):
             return
+        self.compared(STALE)
         if event.generation != group.generation or event.member not in group.members | group.rejoined:
             did = f"accepted a commit of {event.member or 'no member'} in generation {event.generation}"
             why = f"although generation {group.generation} has the members {sorted(group.members)}"
@@ -215,6 +225,7 @@ class ClassicRequests(ExchangeChecker):
         group, is_expiry = self._groups.get((event.node, event.key)), isinstance(event, ev.OffsetExpired)
         if group is None or event.of is None or event.error is not None or not (group.members or group.has_join):
             return
+        self.compared(IN_USE)
         did = f"{'expired' if is_expiry else 'deleted'} the offset of {event.of}"
         if group.assignment is None or group.is_rebalancing:
             if is_expiry:

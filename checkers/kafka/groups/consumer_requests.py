@@ -9,8 +9,9 @@ a revocation.
 checked.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.coordinators import is_entitled
@@ -19,6 +20,7 @@ from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
 
 _Group = ev.ConsumerGroupChanged
 
@@ -27,10 +29,12 @@ class ConsumerRequests(ExchangeChecker):
     """Each change costs one pass over the group."""
 
     name = "consumer-requests"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE)
+    due = MappingProxyType({FOLLOWS: ev.ConsumerGroupChanged})
     needs = frozenset({ev.GroupRequest.F, _Group.F})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (coordinator, group id) -> its last snapshot
         self._groups: dict[tuple[int, str], _Group] = {}
@@ -68,6 +72,7 @@ class ConsumerRequests(ExchangeChecker):
             self._around.pop(request.index, None)
         elif request is not None and (group.why == "downgrade" or request.member in ("", group.member)):
             self._around[request.index] = before, group
+        self.compared(FOLLOWS)
         if before is not None and not group.is_dropped and (problem := self._change_problem(before, group, request)):
             self.report_coordinator(FOLLOWS, problem, group, before, *filter(None, [request]))
 
@@ -93,6 +98,7 @@ class ConsumerRequests(ExchangeChecker):
     @handles()
     def _check_commit(self, event: ev.OffsetCommitAccepted) -> None:
         group = self._groups.get((event.node, event.key))
+        self.compared(STALE)
         if group is not None and group.members and event.generation < 0:
             did = f"accepted a commit without a member epoch, although it has the members {sorted(group.members)}"
             self.report_coordinator(STALE, did, event, group)
@@ -105,6 +111,7 @@ class ConsumerRequests(ExchangeChecker):
         if (around := self._around.pop(request.index, None)) is None:
             return
         (before, after), name = around, response.member or request.member
+        self.compared(TRUE_RESPONSE)
         if response.error is not None:
             self._check_refusal(after, request, response)
         elif problem := self._response_problem(before, after, name, request, response):
@@ -114,6 +121,7 @@ class ConsumerRequests(ExchangeChecker):
 
     def _check_refusal(self, group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> None:
         """`ConsumerGroupStates` checks the heartbeats of the consumer protocol."""
+        self.compared(SPURIOUS)
         member = group.members.get(request.member)
         if (
             request.api not in ("sync", "heartbeat", "commit")

@@ -1,10 +1,9 @@
 """The base class of the checkers that follow what each consumer owns, from the events of clients."""
 
-from typing import Any
-
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.roles import Consumer
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
 
 
 class ConsumerChecker(BaseChecker):
@@ -13,8 +12,8 @@ class ConsumerChecker(BaseChecker):
     needs = frozenset({ev.ConsumerRebalanced.F})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return bool(header.get("reports_rebalances")) or header.get("target") == "kafka"
+    def is_wanted(cls, header: Header) -> bool:
+        return bool(header.reports_rebalances) or header.is_real_kafka
 
     def consumers_of(self, group: str) -> list[Consumer]:
         """Return the consumers of a group that exist after the current event."""

@@ -28,8 +28,8 @@ unreached target in its group is counted as `not-observed`. The others must stil
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -46,6 +46,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 
 #: An operation that takes longer than this keeps its application from polling.
 _SLOW_US = 500_000
@@ -86,16 +87,17 @@ class Convergence(ConsumerChecker):
     """After the heal, each event costs one pass over the groups that have not converged or have long been quiet."""
 
     name = "convergence"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (CONVERGES,)
     consumes = frozenset({"heal"})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return bool(header.get("reports_rebalances"))
+    def is_wanted(cls, header: Header) -> bool:
+        return bool(header.reports_rebalances)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._bound_us: int = sum(header.get("recovery_us", {}).get(part, 0) for part in ("groups", "clients"))
+        self._bound_us: int = sum(header.recovery_us.get(part, 0) for part in ("groups", "clients"))
         self._join_timeout_us = _us(header, "max.poll.interval.ms") + self._bound_us
         self._metadata_age_us = _us(header, "metadata.max.age.ms") + self._bound_us
         self._groups: dict[str, _Group] = {}
@@ -104,7 +106,7 @@ class Convergence(ConsumerChecker):
         self._fewest: dict[str, int] = {}
         #: partition -> its last creation
         self._created_us: dict[str, int] = {}
-        self._clients: list[int] = header.get("clients") or []
+        self._clients = header.clients
         #: process -> its open operation
         self._open: dict[int, ev.KafkaOperation] = {}
         #: Why the last call of `_problem` has left something out.
@@ -134,12 +136,13 @@ class Convergence(ConsumerChecker):
     @handles()
     def _on_end(self, end: ev.QuietEnd) -> None:
         for group in self._groups.values():
+            self.compared(CONVERGES)
             if group.is_reported:
                 continue
             if not group.has_converged and end.time_us < group.busy_until_us + self._bound_us:
-                self.skip(CONVERGES, BUSY_APPLICATION)
+                self.withdraw(CONVERGES, BUSY_APPLICATION)
             elif group.unchecked:
-                self.skip(CONVERGES, group.unchecked)
+                self.withdraw(CONVERGES, group.unchecked)
 
     @handles()
     def _on_decision(self, event: ev.Authorised) -> None:
@@ -357,10 +360,11 @@ class UnobservedGroups(BaseChecker):
     """Takes the place of `Convergence` in a run in which no consumer reports its partitions, and counts the groups."""
 
     name = "unobserved-groups"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (CONVERGES,)
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         return not Convergence.is_wanted(header)
 
     @handles(OK)
@@ -369,7 +373,7 @@ class UnobservedGroups(BaseChecker):
             self.skip(CONVERGES, NOT_OBSERVED)
 
     def finish(self) -> Result:
-        return super().finish() if self._skip_counts else self.not_applicable()
+        return super().finish() if self.checks_of(CONVERGES) else self.not_applicable()
 
 
 def _polled_group(operation: Event) -> str | None:
@@ -378,5 +382,5 @@ def _polled_group(operation: Event) -> str | None:
     return operation.key if isinstance(operation, ev.Subscribe) else None
 
 
-def _us(header: dict[str, Any], name: str) -> int:
-    return round(float(header.get("properties", {}).get(name, 0)) * 1000)
+def _us(header: Header, name: str) -> int:
+    return round(float(header.properties.get(name, 0)) * 1000)

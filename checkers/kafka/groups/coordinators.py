@@ -16,8 +16,10 @@ a new member and a full group. The refusal of an overtaken request is counted as
 """
 
 from collections.abc import Sequence
-from typing import Any, Literal, NamedTuple
+from types import MappingProxyType
+from typing import Literal, NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -38,6 +40,7 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 #: The reasons for a snapshot that does not follow from the one before it.
 _NEW_STATE = ("load", "creation", "upgrade")
@@ -61,6 +64,7 @@ class ConsumerGroupStates(BaseChecker):
     """Each change costs one pass over the group."""
 
     name = "consumer-groups"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (
         LEGAL_TARGET,
         PARTITION_EPOCH,
@@ -74,9 +78,10 @@ class ConsumerGroupStates(BaseChecker):
         OWNER,
         IN_USE,
     )
+    due = MappingProxyType({REPLAY: ev.CoordinatorLoading, DECIDED: ev.MemberEpochSent})
     needs = frozenset({ev.ConsumerGroupChanged.F})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (coordinator, group) -> its last snapshot; -> partition -> its last holder
         self._groups: dict[tuple[int | None, str | None], ev.ConsumerGroupChanged] = {}
@@ -94,6 +99,7 @@ class ConsumerGroupStates(BaseChecker):
         self._groups = {
             key: group for key, group in self._groups.items() if (key[0], group.partition) != (event.node, event.key)
         }
+        self.compared(REPLAY)
         if event.error is not None:
             self.report(
                 REPLAY,
@@ -132,6 +138,7 @@ class ConsumerGroupStates(BaseChecker):
         self.report(rule, message, group, others, cause=self._torn.cause(group))
 
     def _check_reconciled(self, group: ev.ConsumerGroupChanged) -> None:
+        self.compared(STABLE_STATE)
         for name, member in group.members.items():
             is_reconciled = member["state"] == "STABLE" and member["epoch"] == group.group_epoch
             if (is_reconciled or group.state == "Stable") and (
@@ -146,6 +153,7 @@ class ConsumerGroupStates(BaseChecker):
 
     def _check_target(self, group: ev.ConsumerGroupChanged) -> None:
         """A target that is out of date need not fit the subscriptions."""
+        self.compared(LEGAL_TARGET)
         expected = _subscribers(group) if group.assignment_epoch == group.group_epoch or group.is_dropped else None
         given = _members_by_partition(group, "target")
         for partition in sorted({*given, *(expected or ())}):
@@ -159,6 +167,7 @@ class ConsumerGroupStates(BaseChecker):
                 )
 
     def _check_held(self, group: ev.ConsumerGroupChanged) -> None:
+        self.compared(PARTITION_EPOCH)
         holders = _members_by_partition(group, "assigned", "revoking")
         for partition in sorted({*holders, *group.held}):
             if holders.get(partition) != [group.held.get(partition)]:
@@ -170,6 +179,7 @@ class ConsumerGroupStates(BaseChecker):
                 )
 
     def _check_epochs(self, group: ev.ConsumerGroupChanged, before: ev.ConsumerGroupChanged | None) -> None:
+        self.compared(MONOTONE)
         before = before or group
         epochs = {
             "the group epoch": (before.group_epoch, group.group_epoch, group.group_epoch),
@@ -191,6 +201,7 @@ class ConsumerGroupStates(BaseChecker):
                 )
 
     def _check_owners(self, group: ev.ConsumerGroupChanged, owners: dict[str, _Owner]) -> None:
+        self.compared(ONE_OWNER)
         for member_id, member in group.members.items():
             name, epoch = _owner_name(group, member_id), member["epoch"]
             for partition in (*member["assigned"], *member["revoking"]):
@@ -212,6 +223,7 @@ class ConsumerGroupStates(BaseChecker):
 
     @handles()
     def _check_committed(self, event: ev.MemberEpochSent) -> None:
+        self.compared(DECIDED)
         log = self.state.ledger.named.get(event.partition)
         entry = entry_at(log, event.node, event.end_offset - 1)
         leader = None if log is None else log.leaders.get(event.node)
@@ -233,12 +245,13 @@ class ConsumerGroupStates(BaseChecker):
     def _check_refusal(self, event: ev.MemberRefused) -> None:
         if (group := self._groups.get((event.node, event.key))) is None:
             return
+        self.compared(SPURIOUS)
         name, instance, owned = event.member, event.instance, event.owned
         epoch, member = event.member_epoch, group.members.get(name)
         if not is_entitled(group, name, instance, epoch, owned):
             return
         if event.error == _LATE:
-            self.skip(SPURIOUS, NOT_OBSERVED)
+            self.withdraw(SPURIOUS, NOT_OBSERVED)
         elif event.error != "GROUP_MAX_SIZE_REACHED" or self._has_room(group, name, instance):
             known = "a new member" if member is None else f"in epoch {member['epoch']}"
             self.report(
@@ -253,7 +266,7 @@ class ConsumerGroupStates(BaseChecker):
 
     def _has_room(self, group: ev.ConsumerGroupChanged, name: str, instance: str | None) -> bool:
         """A member, and the successor of a static one, need no further place."""
-        limit = self.header.get("properties", {}).get("group.consumer.max.size")
+        limit = self.header.properties.get("group.consumer.max.size")
         is_known = name in group.members or any(
             instance and one["instance"] == instance for one in group.members.values()
         )
@@ -263,6 +276,7 @@ class ConsumerGroupStates(BaseChecker):
     def _check_removal(self, event: ev.GroupMemberRemoved) -> None:
         if (group := self._groups.get((event.node, event.key))) is None or event.why != "rebalance-timeout":
             return
+        self.compared(SPURIOUS)
         member = group.members.get(event.member)
         if member is not None and member["protocol"] == "consumer" and not member["revoking"]:
             self.report(
@@ -281,6 +295,8 @@ class ConsumerGroupStates(BaseChecker):
         group, epoch = self._groups.get((event.node, event.key)), event.generation
         if group is None or not event.protocol or epoch < 0:
             return
+        self.compared(STALE)
+        self.compared(OWNER)
         member = group.members.get(event.member or "")
         accepted = (
             f"Broker {event.node}, the coordinator of group {event.key}, accepted a commit from member "
@@ -314,6 +330,7 @@ class ConsumerGroupStates(BaseChecker):
     def _check_unused(self, event: ev.Tombstone) -> None:
         if (group := self._groups.get((event.node, event.key))) is None:
             return
+        self.compared(IN_USE)
         topic = (event.of or "").rpartition("-")[0]
         users = [name for name, member in group.members.items() if not topic or topic in member["topics"]]
         if users and event.error is None and not (isinstance(event, ev.OffsetDeleted) and event.why == "topic"):

@@ -25,10 +25,10 @@ commit of that partition. These are counted as not checked:
 
 from collections import defaultdict
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import has_transactions
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import Target
@@ -43,6 +43,7 @@ from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL
 
 
@@ -88,15 +89,16 @@ class Delivery(ConsumerChecker):
     """Takes constant time for each record, and one pass over each partition at the end."""
 
     name = "delivery"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (AFTER_REVOCATION, NOT_AHEAD, HAND_OVER)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     needs: frozenset[str] = frozenset()  # polls and commits suffice for AutoCommitNotAhead
     consumes = frozenset({ev.ConsumerState.F, ev.NodeStopped.F})  # through the timeline
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._partitions: dict[tuple[str, str], _Partition] = defaultdict(_Partition)
-        self._is_real = header.get("target") == "kafka"
+        self._is_real = header.is_real_kafka
         #: partition -> the log start offset in a real cluster's final read
         self._log_starts: dict[str, int] = {}
         #: partition -> offset -> the acknowledgement or the final read of a record there
@@ -217,6 +219,7 @@ class Delivery(ConsumerChecker):
             partition.note_returned(records, invocation if self._is_real else event)
             if name is None or not records:
                 continue
+            self.compared(AFTER_REVOCATION)
             if consumer is None or key not in consumer.owned:
                 last = () if consumer is None or consumer.rebalanced is None else (consumer.rebalanced.index,)
                 self.report(
@@ -233,13 +236,14 @@ class Delivery(ConsumerChecker):
                 self._check_first_records(group, key, partition, event)
 
     def _check_first_records(self, group: str, key: str, partition: _Partition, poll: ev.Poll) -> None:
+        self.compared(HAND_OVER)
         assert partition.handed is not None
         (revocation, read, since), partition.handed, records = partition.handed, None, poll.records[key]
         partition.gaps.append((max(read), records[0][0], revocation, poll))
         repeated = [offset for offset, record in records if read.get(offset) == record]
         deletions = (*self._deleting.values(), *self._maybe_deleted)
         if repeated and any(one.key == group and deletes(one, key) for one in deletions):
-            self.skip(HAND_OVER, NOT_OBSERVED)
+            self.withdraw(HAND_OVER, NOT_OBSERVED)
         elif repeated:
             # A consumer starts again from the earliest offset if its position is beyond the end of the log.
             cause = loss_at(self.state, key, max(read))
@@ -257,7 +261,7 @@ class Delivery(ConsumerChecker):
     def _check_repeated(self, group: str, key: str, partition: _Partition) -> None:
         for offset, last, since, revocation, poll, cause in partition.repetitions:
             if (reason := self._moved.why_repeated(group, key, since, poll.index)) is not None:
-                self.skip(HAND_OVER, reason)
+                self.withdraw(HAND_OVER, reason)
                 continue
             message = (
                 f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer {poll.consumer} "
@@ -272,6 +276,7 @@ class Delivery(ConsumerChecker):
             offset: event for offset, event in returned.items() if partition.records[offset] not in self._uncommitted
         }
         offsets = sorted(known, reverse=True)
+        self.compared(NOT_AHEAD, len(partition.commits))
         for committed, event in partition.commits:
             while offsets and offsets[-1] < committed:
                 offset = offsets.pop()
@@ -304,7 +309,7 @@ class Delivery(ConsumerChecker):
         reason = self._moved.why_skipped(group, key, offset, event.index)
         if offset < self._log_starts.get(key, 0):
             reason = NOT_OBSERVED
-        elif self._is_real and has_transactions(self.header):
+        elif self._is_real and self.header.has_transactions:
             elections = unclean_elections(self.state.timeline, key)
             reason = UNCLEAN_ELECTION if any(one.asked.index < event.index for one in elections) else reason
         if reason is not None and self.is_new(rule, key, event.index, reason):

@@ -13,8 +13,9 @@ only one is from a consumer group. A loss is tolerated only if it took a record 
 *LeaveTakesEffect.* Example: a coordinator acknowledges LeaveGroup and keeps the member until its session expires.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
@@ -26,6 +27,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 #: (group, member id)
 _Member = tuple[str, str]
@@ -36,9 +38,11 @@ class Ownership(ConsumerChecker):
     """Each gain of a partition costs one look at the other consumers."""
 
     name = "ownership"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (DOUBLE_OWNER, LEAVES, SPURIOUS)
+    due = MappingProxyType({SPURIOUS: ev.ConsumerState})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: The highest epoch whose claims are void: of a member, and of all members of a group.
         self._void: dict[_Member, int] = {}
@@ -109,6 +113,7 @@ class Ownership(ConsumerChecker):
             if gain.generation == consumer.generation:
                 self._report_double(partition, gain, consumer, event)
         for partition in event.partitions if event.how == "assigned" else ():
+            self.compared(DOUBLE_OWNER)
             for other in self.consumers_of(consumer.group):
                 if other is not consumer and partition in other.owned and not self._is_void(other):
                     self._check_gain(partition, event, consumer, other)
@@ -168,6 +173,7 @@ class Ownership(ConsumerChecker):
     @handles()
     def _check_join(self, event: ev.ConsumerState) -> None:
         """In the consumer protocol, a join has no epoch that could be wrong, and makes the member known."""
+        self.compared(SPURIOUS)
         consumer = self.state.timeline.consumers.at(event.index - 1).get(event.consumer)
         if (
             event.error in _FENCED
@@ -189,6 +195,7 @@ class Ownership(ConsumerChecker):
         if event.state == "leaving":
             self._leaving[member] = event
         elif event.state == "left" and (began := self._leaving.pop(member, None)) is not None:
+            self.compared(LEAVES)
             removal = self._removed.get(member)
             if event.error is None and (removal is None or removal.index < began.index):
                 self.report(
@@ -202,8 +209,9 @@ class Ownership(ConsumerChecker):
     @handles()
     def _on_end(self, end: ev.QuietEnd) -> None:
         """A leave ends with a response or an error within the timeouts of two requests."""
-        due_us = end.time_us - 2 * self.header["recovery_us"]["clients"]
+        due_us = end.time_us - 2 * self.header.recovery_us["clients"]
         for (group, member), began in self._leaving.items():
+            self.compared(LEAVES)
             if max(began.time_us, self.state.faults.healthy_since((began.node,))) < due_us:
                 self.report(
                     LEAVES,

@@ -9,8 +9,9 @@ while the coordinator's ISR is below its minimum, or if the run simulates proces
 
 from collections.abc import Iterable, Iterator
 from functools import partial
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
@@ -25,6 +26,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 
 SILENT = timed_rule("SilentMemberRemoved", "A healthy coordinator removes a member that is silent for a whole session.")
 
@@ -38,13 +40,15 @@ class Sessions(ExchangeChecker, DeadlineChecker):
     """A clock runs for each member at each coordinator. Every response to that member starts it again."""
 
     name = "sessions"
+    claim = ClaimKind.CONSUMER_GROUPS
     rules = (SILENT, EARLY, FOLLOWS)
+    due = MappingProxyType({FOLLOWS: ev.GroupMemberRemoved, EARLY: ev.GroupMemberExpired})
     needs = frozenset({ev.GroupRequest.F})
     frequent = frozenset({ev.DerivedState.F, ev.GroupResponse.F})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._timing: dict[str, int] = header["timing"]
+        self._timing = header.timing
         self._is_on_time = has_known_timing(header)
         #: (coordinator, group) -> its members
         self._members: dict[tuple[int, str], set[str]] = {}
@@ -123,14 +127,15 @@ class Sessions(ExchangeChecker, DeadlineChecker):
         partition = self.state.ledger.named[home]
         if self._is_on_time and len(role.isr) >= max(partition.min_isr, partition.leaders[node].min_isr):
             yield Needs((node,), not_before_us=max(role.time_us + _ELECTION_US, self.state.faults.directories[node]))
-        elif self.is_new(self._deadlines[clock.key, member], node, clock.key, clock.start.time_us):
-            self.skip(SILENT, POSTPONED if self._is_on_time else TIGHT_TIMING)
+        else:
+            self.skip_clock(self._deadlines[clock.key, member], clock, POSTPONED if self._is_on_time else TIGHT_TIMING)
 
     # --- too early ------------------------------------------------------------------------------------------------
 
     @handles()
     def _check_removal(self, event: ev.GroupMemberRemoved) -> None:
         self._set_members(event, event.key, self._members.get((event.node, event.key), set()) - {event.member}, False)
+        self.compared(FOLLOWS)
         if event.why in ("left", "replaced") and not _asks_for(
             self.state.exchanges.handled_at(ev.GroupRequest, event), event
         ):
@@ -145,6 +150,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
             self._heard.get((event.node, event.key, event.member)) if event.timer == "session" else None
         )
         waited_us = event.waited_us if heard is None else min(event.waited_us, event.time_us - heard.time_us)
+        self.compared(EARLY)
         if waited_us < timeout_us:
             message = (
                 f"At {seconds(event.time_us)} coordinator {event.node} expelled member {event.member} of group "

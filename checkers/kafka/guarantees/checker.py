@@ -1,24 +1,28 @@
 """The one checker of client guarantees. Only its reader depends on the kind of run."""
 
-from collections.abc import Sequence
-from typing import Any, ClassVar
+from collections.abc import Iterable, Sequence
+from typing import ClassVar
 
+from fencepost.checkers.core.claims import ClaimKind, Count
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka import record_rules as rules
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.guarantees import reads
+from fencepost.checkers.kafka.guarantees.balance import account_for_records
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
 from fencepost.checkers.kafka.guarantees.losses import Losses, explain_losses, find_losses
 from fencepost.checkers.kafka.guarantees.order import find_reordered
 from fencepost.checkers.kafka.guarantees.real import RealReader
 from fencepost.checkers.kafka.guarantees.simulation import SimulationReader
-from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader
+from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import ACKS_ALL
 
@@ -30,10 +34,12 @@ class Guarantees(BaseChecker):
     duplicate_rule: ClassVar[Rule] = rules.DUPLICATE
     order_rule: ClassVar[Rule] = rules.ORDER
 
-    def __init__(self, header: dict[str, Any], state: SharedState, reader: Reader) -> None:
+    def __init__(self, header: Header, state: SharedState, reader: Reader) -> None:
         super().__init__(header, state)
         self.reader = reader
         self.consumes = reader.consumes
+        #: The records whose loss is reported, each as `LOST` or `EXPECTED_LOSSES`.
+        self.lost: dict[str, Count] = {}
 
     def handler_for(self, event: Event) -> Handler | None:
         return self.reader.handler_for(event)
@@ -43,21 +49,38 @@ class Guarantees(BaseChecker):
         losses = {partition: find_losses(partition) for partition in partitions}
         topics: dict[tuple[object, ...], list[tuple[Partition, Log]]] = {}
         for partition in partitions:
-            for damage in explain_losses(partition, losses[partition].lost, self.reader):
-                self.found(self.lost_rule, damage)
+            self._report_losses(partition, losses[partition])
             for log in _committed_logs(partition):
+                self.compared(self.order_rule, self._own_records(batch.send for batch in log.batches))
                 self.found(self.order_rule, find_reordered(partition, log, self.reader))
                 topics.setdefault((partition.topic, partition.topic_id, log is partition.log), []).append(
                     (partition, log)
                 )
         for logs in topics.values():
             topic = logs[0][0].topic
+            self.compared(self.duplicate_rule, self._own_records(one.send for _, log in logs for one in log.batches))
             duplicates = find_duplicates(logs, self.reader, self.counts_restarts(topic))
             for damage in duplicates.damage:
                 self.found(self.duplicate_rule, damage)
             if duplicates.ambiguous:
                 self.cannot_tell_duplicates(topic, duplicates.ambiguous)
         return losses
+
+    def _report_losses(self, partition: Partition, losses: Losses) -> None:
+        checks = self.checks_of(self.lost_rule)
+        violations = checks.violated
+        self.compared(self.lost_rule, self._own_records(losses.compared))
+        for damage in explain_losses(partition, losses.lost, self.reader):
+            self.found(self.lost_rule, damage)
+        fate = Count.LOST if checks.violated > violations else Count.EXPECTED_LOSSES
+        self.lost |= {one.send.records[one.place]: fate for one in losses.lost}
+
+    def _own_records(self, sends: Iterable[Send | None]) -> int:
+        return sum(len(send.records) for send in sends if send is not None and self.is_own(send))
+
+    def is_own(self, send: Send) -> bool:
+        """Whether the clients under test have sent it."""
+        return True
 
     def counts_restarts(self, topic: str) -> bool:
         """Whether it is a duplicate if an instance writes a record to this topic again after its restart."""
@@ -97,6 +120,7 @@ class ClientGuarantees(Guarantees):
     """For Fencepost's own clients, whose polls show the records that they got."""
 
     name = "client-guarantees"
+    claim = ClaimKind.ACKNOWLEDGED_RECORDS
     rules = (
         rules.ACKED,
         rules.DUPLICATE,
@@ -108,16 +132,16 @@ class ClientGuarantees(Guarantees):
     )
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
-        self._is_real = header.get("target") == "kafka"
+    def __init__(self, header: Header, state: SharedState) -> None:
+        self._is_real = header.is_real_kafka
         self._operations = (RealReader if self._is_real else SimulationReader)(header, state)
         super().__init__(header, state, self._operations)
         if not self._is_real:
             self.needs = frozenset({"log-append", "leader-start", "high-watermark", "metadata-applied"})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return "application" not in header
+    def is_wanted(cls, header: Header) -> bool:
+        return header.application is None
 
     def finish(self) -> Result:
         if not self.is_applicable:
@@ -132,14 +156,22 @@ class ClientGuarantees(Guarantees):
         for _ in range(self._operations.lost_reads):
             self.skip(rules.LINEARIZABLE, LOST_WITH_LOG)
         self._note_unchecked(losses)
+        unexplained = list(account_for_records(self._operations, self.lost, self.claim_of(rules.ACKED)))
+        if not self.has_gaps:  # An earlier gap says more about the same records.
+            for sentence in unexplained:
+                self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
 
     def _check_reads(self, partition: Partition, has_losses: bool) -> None:
+        self.compared(rules.REFUSED, len(partition.reads))
         for damage in reads.find_refused(partition):
             self.found(rules.REFUSED, damage)
         if has_losses:  # after a loss, clients have seen two logs
             self.skip(rules.LINEARIZABLE, LOST_WITH_LOG)
         else:
+            self.compared(rules.LINEARIZABLE, len({record for read in partition.reads for record in read.records}))
+            self.compared(rules.POLL_SKIP, len(partition.reads))
+            self.compared(rules.POLL_ORDER, len(partition.reads))
             self.found(rules.LINEARIZABLE, reads.find_contradiction(partition, self.reader))
             for rule, damage in reads.find_poll_anomalies(partition):
                 self.found(rule, damage)
@@ -166,5 +198,5 @@ class ClientGuarantees(Guarantees):
         for gap in self.reader.gaps:
             self.gap(gap)
         has_sent = any(not send.is_transactional for partition in losses for send in partition.sends)
-        if self._is_real and has_sent and not self.gaps and not any(found.compared for found in losses.values()):
+        if self._is_real and has_sent and not self.has_gaps and not any(found.compared for found in losses.values()):
             self.gap("no record was acknowledged before a final read, so no loss could have been seen")

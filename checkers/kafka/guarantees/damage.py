@@ -17,24 +17,51 @@ class Party(Enum):
 
     APPLICATION = "The application"
     LIBRARY = "The client library"
+    APPLICATION_OR_LIBRARY = "The application or its client library"
     SETTING = "A setting"
     CLUSTER = "The cluster"
 
-    def blamed(self, evidence: str = "", advice: str = "") -> str:
-        """Return the sentences that blame this party. Give `advice` only if the evidence shows that it helps."""
-        return f"{self.value} is at fault{f': {evidence}' if evidence else ''}{f'. {advice}' if advice else ''}"
+    def blamed(self, evidence: str = "", advice: str = "") -> "Blame":
+        """Blame this party. Give `advice` only if the evidence shows that it helps."""
+        return Blame(self, evidence, advice)
+
+
+class Blame(NamedTuple):
+    """Who is at fault for a finding, why, and what to do. `str` gives the sentences for the user.
+
+    party: None if the finding names nobody. The evidence is a whole sentence then.
+    lead: a sentence with details of the finding, which is printed first.
+    """
+
+    party: Party | None
+    evidence: str = ""
+    advice: str = ""
+    lead: str = ""
+
+    @property
+    def statement(self) -> str:
+        """The sentence with the party and the evidence, without the advice."""
+        if self.party is None:
+            return self.evidence
+        return f"{self.party.value} is at fault" + (f": {self.evidence}" if self.evidence else "")
+
+    def __str__(self) -> str:
+        return ". ".join(filter(None, (self.lead, self.statement, self.advice)))
+
+
+NO_BLAME = Blame(None)
 
 
 class Damage(NamedTuple):
     """One finding.
 
-    what: what went wrong with how many records. blame: from `Party.blamed`.
+    what: what went wrong with how many records.
     event: the one that shows it. others: the indexes of earlier events that are involved.
     records: the first records of an application that it concerns, as `reference` names them.
     """
 
     what: str
-    blame: str
+    blame: Blame
     event: Event
     others: Sequence[int] = ()
     key: str | None = None

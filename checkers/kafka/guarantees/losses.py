@@ -55,18 +55,26 @@ class Missing(NamedTuple):
 
 
 class Losses(NamedTuple):
-    """lost: in the order of sending. unchecked: reason -> the number of records. compared: the sends that were due."""
+    """What has become of the promised records of a partition.
+
+    lost: in the order of sending.
+    unchecked: the number of records that could not be checked, by the reason.
+    compared: the sends that were due.
+    unsure: the records of `unchecked` that the last final log lacks.
+    """
 
     lost: list[Missing]
     unchecked: Counter[str]
     compared: list[Send]
+    unsure: list[Missing]
 
 
 def find_losses(partition: Partition) -> Losses:
     """Compare the promised records of a partition with its final logs."""
-    promised = list(_promised(partition.sends))
+    promised = list(promised_sends(partition.sends))
     lost: dict[tuple[Send, int], Missing] = {}
     unchecked, due = Counter({NOT_READ: sum(len(send.records) for send in promised)}), list[Send]()
+    unsure: list[Missing] = []
     for log in partition.finals:
         due = [
             send
@@ -74,18 +82,19 @@ def find_losses(partition: Partition) -> Losses:
             if send.promise is not None and send.promise.index < log.began and (log.is_internal or not send.is_hidden)
         ]
         newest = max((batch.send.sent.index for batch in log.batches if batch.send is not None), default=-1)
-        unchecked = Counter()
+        unchecked, unsure = Counter(), []
         for missing in _missing(due, log):
             if (why := _why_unchecked(missing, newest)) is None:
                 lost.setdefault((missing.send, missing.place), missing)
             else:
                 unchecked[why] += 1
+                unsure.append(missing)
     if lost:
         del unchecked[BEYOND_END]
-    return Losses(sorted(lost.values(), key=lambda one: (one.send.sent.index, one.place)), +unchecked, due)
+    return Losses(sorted(lost.values(), key=lambda one: (one.send.sent.index, one.place)), +unchecked, due, unsure)
 
 
-def _promised(sends: Sequence[Send]) -> Iterator[Send]:
+def promised_sends(sends: Sequence[Send]) -> Iterator[Send]:
     """Yield the sends whose records must stay. A broker acknowledges the retry of an idempotent batch again."""
     seen: dict[object, list[Sequence[str]]] = {}
     for send in sends:

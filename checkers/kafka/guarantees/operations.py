@@ -4,34 +4,57 @@ Each record has an id of its own, and becomes one `Send`. The client's retries a
 """
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import NamedTuple
 
-from fencepost.checkers.core.observations import has_transactions, is_read_committed, polls_of
+from fencepost.checkers.core.claims import Count
+from fencepost.checkers.core.observations import acknowledged_records, is_read_committed, polls_of
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.final_reads import why_records_unread
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Log, Partition, Read, Reader, Send
+from fencepost.checkers.kafka.record_rules import ACKED
 from fencepost.checkers.kafka.transactions.base import cause_for, subject_of
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import (
+    AFTER_FINAL_READ,
+    CATASTROPHE,
+    NO_CAUSE,
+    WEAK_ACKS,
+    Cause,
+    Reason,
+)
+from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL
 
 #: `acks` in the producer's configuration -> `acks` in a `produce` event
 _WEAK_ACKS = {"0": 0, "1": 1}
 
 
-class OperationReader(Reader):
-    """sends, reads: by the partition's key. finals: the invocation and the `ok` of each final read.
+class Absence(NamedTuple):
+    """Why the final reads lack an acknowledged record. reason: None for a loss that another rule reports."""
 
+    fate: Count
+    reason: Reason | None = None
+
+
+class OperationReader(Reader):
+    """Collects sends and reads, whatever kind of cluster has answered them.
+
+    sends, reads: by the partition's key.
+    acknowledged: the partition and the send of each record that was acknowledged to its client.
+    finals: the invocation and the `ok` of each final read.
     promised_acks: the values of `acks` that promise a record. The default producers also send with weaker ones.
     """
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self.sends: dict[str, list[Send]] = {}
         self.reads: dict[str, list[Read]] = {}
+        self.acknowledged: list[tuple[str, Send]] = []
         self.finals: list[tuple[Event, ev.FinalRead]] = []
-        configured = (header.get("producer_properties") or {}).get("acks", "all")
+        configured = header.producer_properties.get("acks", "all")
         self.promised_acks = (ACKS_ALL, _WEAK_ACKS.get(configured, ACKS_ALL))
         self._open: dict[int, Event] = {}
         self._unanswered: dict[int, list[Send]] = {}
@@ -62,6 +85,8 @@ class OperationReader(Reader):
         for place, send in enumerate(self._unanswered.pop(event.process, ())):
             send.answer = event
             send.offset = event.offset_at(place) if event.type == OK else None
+            if acknowledged_records(event):
+                self.acknowledged.append((event.key, send))
 
     @handles()
     def _on_read(self, event: ev.Poll | ev.FinalRead | ev.Txn) -> None:
@@ -82,18 +107,50 @@ class OperationReader(Reader):
             )
             send.is_idempotent = send.is_transactional = send.is_hidden = True
             self._add(key, send)
+            if event.type == OK:
+                self.acknowledged.append((key, send))
 
     def _complete(self, invocation: Event, event: Event) -> None:
         if isinstance(event, ev.Txn):
             self._add_sends(invocation, event)
         elif isinstance(event, ev.FinalRead):
             self.finals.append((invocation, event))
-        may_skip = (is_read_committed(invocation) or is_read_committed(event)) and has_transactions(self.header)
+        may_skip = (is_read_committed(invocation) or is_read_committed(event)) and self.header.has_transactions
         for poll in polls_of(event):
             for key, pairs in poll.items():
                 if pairs:
                     offsets, records = zip(*pairs, strict=True)
                     self.reads.setdefault(key, []).append(Read(invocation, event, offsets, records, may_skip))
+
+    def unsent(self, key: str) -> set[str]:
+        """Return the records that were read from a partition, although no client sent them there."""
+        sent = {send.records[0] for send in self.sends.get(key, ())}
+        return {record for read in self.reads.get(key, ()) for record in read.records}.difference(sent)
+
+    def final_read_after(self, key: str, send: Send) -> Event | None:
+        """Return the invocation of the last final read of a partition that succeeded, if it began after the answer."""
+        answered = (send.answer or send.sent).index
+        later = [invocation for invocation, read in self.finals if read.key == key and invocation.index > answered]
+        return later[-1] if later else None
+
+    def why_absent(self, key: str, send: Send) -> Absence | None:
+        """Return why no final read has an acknowledged record whose loss is not reported; None if nothing says why."""
+        read = self.final_read_after(key, send)
+        if read is None:
+            return self._why_unread(key)
+        if send.acks not in self.promised_acks:
+            return Absence(Count.EXPECTED_LOSSES, WEAK_ACKS)
+        if send.is_transactional and (reason := self.why_misplaced(Partition(key), send).reason) is not None:
+            return Absence(Count.EXPECTED_LOSSES, reason)
+        finding = Finding(NO_CAUSE, ACKED.assumes, (*send.events, read.index), key)
+        is_destroyed = self.state.policy.decide(finding).reason is not None
+        return Absence(Count.EXPECTED_LOSSES, CATASTROPHE) if is_destroyed else None
+
+    def _why_unread(self, key: str) -> Absence | None:
+        if any(read.key == key for _, read in self.finals):
+            return Absence(Count.NOT_READ, AFTER_FINAL_READ)
+        reason = why_records_unread(self.header, self.state, key)
+        return None if reason is None else Absence(Count.NOT_READ, reason)
 
     def why_misplaced(self, partition: Partition, send: Send) -> Cause:
         """A transaction is only as durable as its logs."""

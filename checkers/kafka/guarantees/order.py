@@ -12,7 +12,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.guarantees import retries
-from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described, references
+from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, described, references
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send, Stored
 from fencepost.checkers.policy.causes import NO_CAUSE
 from fencepost.histories.plurals import count
@@ -93,7 +93,7 @@ def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]],
     )
 
 
-def _blame(first: Send, stored: Stored) -> str:
+def _blame(first: Send, stored: Stored) -> Blame:
     kept = stored.send
     if first is kept:
         return Party.CLUSTER.blamed()

@@ -6,17 +6,18 @@ An unclean election that an administrator requested may lose the records that ar
 """
 
 from itertools import pairwise
-from typing import Any
 
+from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.observations import NEVER, setting_that_permits_loss
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.guarantees.operations import OperationReader, final_log
+from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
-from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.policy.causes import DELETED_TOPIC, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import ACKS_ALL
 
@@ -24,7 +25,7 @@ from fencepost.histories.vocabulary import ACKS_ALL
 class RealReader(OperationReader):
     """The brokers' reports of their leaders only explain a loss."""
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: process -> its open request; the requests for deletions that have not failed
         self._asking: dict[int | None, Event] = {}
@@ -64,12 +65,11 @@ class RealReader(OperationReader):
         partition.finals = [log for log in logs if log in last.values()]
         partition.log = logs[-1] if logs else None
         if not partition.is_deleted:
-            self._check_completeness(partition, sends)
+            self._check_completeness(partition)
         return partition
 
-    def _check_completeness(self, partition: Partition, sends: dict[str, Send]) -> None:
-        foreign = {record for read in partition.reads for record in read.records if record not in sends}
-        self._gap(len(foreign), f"read from {partition.key} that no client of this run sent there")
+    def _check_completeness(self, partition: Partition) -> None:
+        self._gap(len(self.unsent(partition.key)), f"read from {partition.key} that no client of this run sent there")
         log = partition.log
         if log is None or any(send.is_transactional for send in partition.sends):
             return
@@ -90,6 +90,11 @@ class RealReader(OperationReader):
     def _gap(self, records: int, words: str) -> None:
         if records:
             self.gaps.append(f"{count(records, 'record')} {words}")
+
+    def why_absent(self, key: str, send: Send) -> Absence | None:
+        if any(request.key == Partition(key).topic for request in self._requests):
+            return Absence(Count.NOT_READ, DELETED_TOPIC)
+        return super().why_absent(key, send)
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         assert send.promise is not None

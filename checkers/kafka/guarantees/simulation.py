@@ -12,17 +12,28 @@ of a hand-written produce (`asked_acks` in the header), whose loss is expected.
 from copy import copy
 from itertools import groupby
 
+from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.guarantees.operations import OperationReader, batches_of, final_log
+from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, batches_of, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Read, Send
-from fencepost.checkers.policy.causes import NO_CAUSE, WEAK_ACKS, Cause
+from fencepost.checkers.policy.causes import (
+    DELETED_TOPIC,
+    LOST_WITH_LOG,
+    NO_CAUSE,
+    NOT_YET_DUE,
+    UNSEEN_BOUNCE,
+    WEAK_ACKS,
+    Cause,
+)
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import ACKS_ALL
 
@@ -31,8 +42,19 @@ class SimulationReader(OperationReader):
     """Needs the shared ledger to be settled, which the checker of committed records does at its end."""
 
     _last: Event
-    #: The entry of each promised record, as far as a log had it.
-    _entries: dict[Send, LogEntry]
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: The entry of each promised record, as far as a log had it.
+        self._entries: dict[Send, LogEntry] = {}
+        #: the index of a final read's invocation -> the lowest high watermark that a running leader had then
+        self._readable: dict[int, int] = {}
+
+    @handles(INVOKE)
+    def _on_final_read(self, event: ev.FinalRead) -> None:
+        ledger = self.state.ledger.named.get(event.key)
+        leaders = () if ledger is None else ledger.leaders.values()
+        self._readable[event.index] = min((one.high_watermark for one in leaders if one.running), default=0)
 
     @handles()
     def _on_any(
@@ -49,7 +71,6 @@ class SimulationReader(OperationReader):
         self._last = event
 
     def finish(self) -> list[Partition]:
-        self._entries = {}
         ledgers = self.state.ledger.partitions
         sends: dict[str, dict[str, Send]] = {name: {} for name in ledgers}
         for key, listed in self.sends.items():
@@ -60,6 +81,8 @@ class SimulationReader(OperationReader):
         partitions = {name: self._partition(ledger, sends[name]) for name, ledger in ledgers.items()}
         for key, reads in self.reads.items():
             self._place_reads(key, reads, partitions)
+            if unsent := self.unsent(key):
+                self.gaps.append(f"{count(len(unsent), 'record')} read from {key} that no client sent there")
         resolved = sum(
             batch.send is not None and not (batch.send.is_acknowledged and batch.send.acks == ACKS_ALL)
             for each in partitions.values()
@@ -107,7 +130,7 @@ class SimulationReader(OperationReader):
                 self._entries[send] = entry
         if ledger.topic_id not in self.state.metadata.removed:
             for send in answered:
-                if send.acks != ACKS_ALL and send.acks in (*self.promised_acks, *self.header.get("asked_acks", ())):
+                if send.acks != ACKS_ALL and send.acks in (*self.promised_acks, *self.header.asked_acks):
                     self._promise_weakly(ledger, send)
 
     def _promise_weakly(self, ledger: PartitionLedger, send: Send) -> None:
@@ -150,6 +173,27 @@ class SimulationReader(OperationReader):
             is_whole=True,
             is_internal=True,
         )
+
+    def why_absent(self, key: str, send: Send) -> Absence | None:
+        written = self.state.ledger.written(key, send.records[0])
+        read = self.final_read_after(key, send)
+        for ledger, entry in reversed(written):
+            if ledger.topic_id in self.state.metadata.removed:
+                return Absence(Count.NOT_READ, DELETED_TOPIC)
+            if (loss := ledger.loss_of(entry)) is not None and loss.excused:
+                return Absence(Count.EXPECTED_LOSSES, loss.cause.reason or LOST_WITH_LOG)
+            if ledger.fork_at(entry.offset) is not None:
+                return Absence(Count.EXPECTED_LOSSES, UNSEEN_BOUNCE)
+            if read is not None and ledger.is_committed(entry) and entry.offset >= self._end_of(read):
+                return Absence(Count.NOT_READ, NOT_YET_DUE)
+        absence = super().why_absent(key, send)
+        is_lost = any(ledger.loss_of(entry) is not None for ledger, entry in written)
+        return Absence(Count.LOST) if absence is None and is_lost else absence
+
+    def _end_of(self, invocation: Event) -> int:
+        """Return the offset up to which a final read must have got: a new leader's high watermark may lag."""
+        stable = [read.stable_offset for asked, read in self.finals if asked is invocation]
+        return min([self._readable[invocation.index], *(offset for offset in stable if offset is not None)])
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         ledger = self.state.ledger.partitions[identity(partition.key, str(partition.topic_id))]

@@ -9,7 +9,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from operator import attrgetter
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import Consumer
@@ -17,6 +17,7 @@ from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL
 
 
@@ -187,7 +188,7 @@ class Reader(Consumer):
     gaps: why the record is incomplete. notes: what users should know besides.
     """
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         self.header = header
         self.state = state
         self.gaps: list[str] = []

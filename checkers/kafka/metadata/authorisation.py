@@ -6,14 +6,15 @@ offset 45, and still lets User:client2 write to orders.
 Each `authorised` event has the metadata offset that the broker had applied. The checker evaluates the ACLs that were
 committed at that offset. If no controller has reported that offset yet, the check waits until one does.
 
-*AclEnforced.* Resources without any ACL are not checked, because `allow.everyone.if.no.acl.found` decides for them. In
-ZooKeeper mode, a broker does not know when a name or pattern lost its last ACL. Its decisions about these are counted
-as `not-observed`.
+*AclEnforced.* Any decision about a resource without ACLs passes, because `allow.everyone.if.no.acl.found` decides
+there. In ZooKeeper mode, a broker does not know when a name or pattern lost its last ACL. Its decisions about these are
+counted as `not-observed`.
 """
 
 from bisect import bisect_left
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
@@ -23,6 +24,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.acl_patterns import covers
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 ACL_ENFORCED = Rule(
     "AclEnforced",
@@ -42,11 +44,13 @@ class AclEnforced(BaseChecker):
     """The work for each decision is linear in the number of ACLs."""
 
     name = "authorisation"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (ACL_ENFORCED,)
+    due = MappingProxyType({ACL_ENFORCED: ev.Authorised})
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"authorised", "metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._known_end = 0
         #: The offset of each ACL change, and the ACLs after it, each with the index of the event that added it.
@@ -55,6 +59,8 @@ class AclEnforced(BaseChecker):
         self._waiting: list[ev.Authorised] = []
         #: The decisions that were found correct: (number of ACL changes, resource, principal, operation, allowed).
         self._correct: set[tuple[int, str, str, str, bool]] = set()
+        #: The number of decisions that were checked. `finish` counts them, after the last one.
+        self._checked = 0
 
     @handles()
     def _on_decision(self, event: ev.Authorised) -> None:
@@ -68,6 +74,7 @@ class AclEnforced(BaseChecker):
         for event in self._waiting:
             self._check_decision(event)
         self._waiting.clear()
+        self.compared(ACL_ENFORCED, self._checked)
         return super().finish()
 
     # --- the committed ACLs -----------------------------------------------------------------------------------------
@@ -102,9 +109,11 @@ class AclEnforced(BaseChecker):
 
     def _check_decision(self, event: ev.Authorised) -> None:
         changes = bisect_left(self._offsets, event.metadata_offset)
+        if event.metadata_offset == 0:
+            self.skip(ACL_ENFORCED, NOT_OBSERVED)
+            return
+        self._checked += 1
         if changes == 0:
-            if event.metadata_offset == 0 and self.is_new(event.node, event.key):
-                self.skip(ACL_ENFORCED, NOT_OBSERVED)
             return
         principal, operation, allowed = event.principal, event.operation, event.allowed
         case = changes, event.key, principal, operation, allowed

@@ -12,14 +12,16 @@ Examples of violations:
   controller fences the broker, which leaves every ISR.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 CAUGHT_UP = Rule(
     "BrokersCaughtUpFirst",
@@ -52,16 +54,19 @@ class BrokerAdmission(BaseChecker):
     """Compares each change of a broker's state with the heartbeats that the controller had received."""
 
     name = "broker-admission"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (CAUGHT_UP, ONE_CHANGE, LEADS_NOTHING, NOT_SPURIOUS)
+    other_claims = MappingProxyType({NOT_SPURIOUS: ClaimKind.RECOVERY})
+    due = MappingProxyType({CAUGHT_UP: ev.BrokerChanged})
     views = (View.QUORUM,)
     needs = frozenset({"broker-changed"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        properties = header.get("properties") or {}
+        properties = header.properties
         #: An operation with more records than this is written in several batches.
         self._max_batch_records = int(properties.get("fencepost.controller.max.records.per.batch", 10_000))
-        self._session_us = int((header.get("timing") or {}).get("broker_session_timeout_us", 0))
+        self._session_us = int(header.timing.get("broker_session_timeout_us", 0))
         #: (controller, broker in controlled shutdown) -> (last offset of its removal from the ISRs, event index)
         self._shutdowns: dict[tuple[int | None, int], tuple[int, int]] = {}
 
@@ -81,6 +86,8 @@ class BrokerAdmission(BaseChecker):
 
     @handles()
     def _check_caught_up(self, event: ev.BrokerChanged) -> None:
+        if event.state != "FENCED":  # A broker is fenced only after it was unfenced, which is a check.
+            self.compared(CAUGHT_UP)
         behind = [broker for broker, offset in event.reported if offset < event.awaited_offset]
         if behind:
             action = "unfenced" if event.state == "UNFENCED" else "ended the controlled shutdown of"
@@ -95,7 +102,10 @@ class BrokerAdmission(BaseChecker):
     @handles()
     def _check_awaited(self, event: ev.BrokerChanged) -> None:
         noted = self._shutdowns.pop((event.node, event.broker), None)
-        if noted is not None and event.state != "UNFENCED" and event.awaited_offset > noted[0]:
+        if noted is None or event.state == "UNFENCED":
+            return
+        self.compared(ONE_CHANGE)
+        if event.awaited_offset > noted[0]:
             self.report(
                 ONE_CHANGE,
                 f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
@@ -104,7 +114,7 @@ class BrokerAdmission(BaseChecker):
                 event,
                 (noted[1],),
             )
-        elif noted is not None and event.state == "SHUTDOWN_NOW" and event.awaited_offset < noted[0]:
+        elif event.state == "SHUTDOWN_NOW" and event.awaited_offset < noted[0]:
             self.report(
                 ONE_CHANGE,
                 f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
@@ -116,6 +126,8 @@ class BrokerAdmission(BaseChecker):
 
     @handles()
     def _check_leads_nothing(self, event: ev.BrokerChanged) -> None:
+        if event.state == "SHUTDOWN_NOW":
+            self.compared(LEADS_NOTHING)
         if event.leads:
             self.report(
                 LEADS_NOTHING,
@@ -129,7 +141,10 @@ class BrokerAdmission(BaseChecker):
     @handles()
     def _check_silence(self, event: ev.BrokerChanged) -> None:
         broker, silent_us = event.broker, event.silent_us
-        if silent_us is not None and silent_us < self._session_us:
+        if silent_us is None:
+            return
+        self.compared(NOT_SPURIOUS)
+        if silent_us < self._session_us:
             self.report(
                 NOT_SPURIOUS,
                 f"At {seconds(event.time_us)} controller {event.node} fenced broker {broker} for missing "

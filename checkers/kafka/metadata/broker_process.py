@@ -11,8 +11,9 @@ controller notices. A ZooKeeper-mode broker that has joined a migration may exit
 refuse it.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -21,6 +22,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 CONTROLLED = Rule("ShutdownIsControlled", "Brokers obey `controlled.shutdown.enable`.", "manual")
 
@@ -29,12 +31,15 @@ class BrokerProcess(BaseChecker):
     """Takes constant time for each event."""
 
     name = "broker-process"
+    claim = ClaimKind.EPOCH_FENCING
     rules = (EPOCH_FENCING, CONTROLLED)
+    other_claims = MappingProxyType({CONTROLLED: ClaimKind.RECOVERY})
+    due = MappingProxyType({CONTROLLED: ev.BrokerState})
     views = (View.WHOLE,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        setting = (header.get("properties") or {}).get("controlled.shutdown.enable")
+        setting = header.properties.get("controlled.shutdown.enable")
         self._must_ask = str(setting).lower() == "true"
         #: node -> its accepted request with the highest controller epoch
         self._obeyed: dict[int | None, tuple[int, Event]] = {}
@@ -49,6 +54,7 @@ class BrokerProcess(BaseChecker):
         if own is None:
             return
         highest, obeyed = self._obeyed.get(event.node, (-1, event))
+        self.compared(EPOCH_FENCING)
         if own < highest:
             self.report(
                 EPOCH_FENCING,
@@ -64,6 +70,7 @@ class BrokerProcess(BaseChecker):
     @handles()
     def _on_state(self, event: ev.BrokerState) -> None:
         before = self.state.timeline.last_of_process(event.index, ev.BrokerState, node=event.node) or event
+        self.compared(CONTROLLED)
         if (
             self._must_ask
             and (before.state, event.state) == ("RUNNING", "SHUTTING_DOWN")

@@ -17,8 +17,9 @@ The committed records come from the `metadata-applied` events of the controllers
 report of each offset counts.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -26,6 +27,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 DETERMINISM = Rule(
     "StateMachineDeterminism",
@@ -67,15 +69,19 @@ class MetadataConsistency(BaseChecker):
     """The work for each event is linear in the number of its records."""
 
     name = "metadata-consistency"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (DETERMINISM, LOG_MATCHING, EPOCH_UNIQUE, EPOCH_ON_RESTART, PARTITION_EPOCH, TOPIC_ID, BOOTSTRAP)
+    other_claims = MappingProxyType(
+        dict.fromkeys((EPOCH_UNIQUE, EPOCH_ON_RESTART, PARTITION_EPOCH), ClaimKind.EPOCH_FENCING)
+    )
+    due = MappingProxyType({LOG_MATCHING: ev.MetadataApplied})
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        offered = header.get("observations")
-        self._sees_commits = offered is None or "raft-high-watermark" in offered
-        self._keeps_broker_epochs = header.get("mode") != "zk"
+        self._sees_commits = header.offers("raft-high-watermark")
+        self._keeps_broker_epochs = header.mode != "zk"
         if not self._keeps_broker_epochs:
             self.notes.append(f"{EPOCH_ON_RESTART.name} was not checked, because it holds only in KRaft mode")
         self._committed_end = -1
@@ -124,6 +130,8 @@ class MetadataConsistency(BaseChecker):
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         end, digest, epoch = event.end_offset, event.digest, event.leader_epoch
         first_digest, first_epoch, first = self._images.setdefault(end, (digest, epoch, event))
+        if first is not event:
+            self.compared(DETERMINISM)
         if first_digest != digest:
             self.report(
                 DETERMINISM,
@@ -133,6 +141,7 @@ class MetadataConsistency(BaseChecker):
                 event,
                 (first.index,),
             )
+        self.compared(LOG_MATCHING)
         if first_epoch != epoch:
             self.report(
                 LOG_MATCHING,
@@ -177,6 +186,7 @@ class MetadataConsistency(BaseChecker):
                 handler(event, offset, fields)
 
     def _check_bootstrap(self, event: Event, written: int, offset: int, record: tuple[str, ev.RecordFields]) -> None:
+        self.compared(BOOTSTRAP)
         if not _is_version(record):
             self.report(
                 BOOTSTRAP,
@@ -194,6 +204,7 @@ class MetadataConsistency(BaseChecker):
         before = self._brokers.get(broker)
         self._brokers[broker] = (epoch, incarnation, event.index)
         owner = self._broker_epochs.setdefault(epoch, (broker, incarnation, event.index))
+        self.compared(EPOCH_UNIQUE)
         if owner[:2] != (broker, incarnation):
             self.report(
                 EPOCH_UNIQUE,
@@ -205,6 +216,8 @@ class MetadataConsistency(BaseChecker):
             )
         if before is None:
             return
+        if self._keeps_broker_epochs:
+            self.compared(EPOCH_ON_RESTART)
         if before[1] == incarnation and before[0] != epoch:
             self._report_needless_epoch(event, broker, incarnation, before[0], epoch, before[2])
         elif before[1] != incarnation and epoch <= before[0]:
@@ -226,7 +239,10 @@ class MetadataConsistency(BaseChecker):
     def _on_registration(self, event: ev.BrokerRegistration) -> None:
         epoch, before = event.broker_epoch, event.previous_broker_epoch
         same = event.incarnation_id == event.previous_incarnation_id
-        if event.error is None and same and before >= 0 and epoch != before:
+        if event.error is not None or not same or before < 0:
+            return
+        self.compared(EPOCH_ON_RESTART)
+        if epoch != before:
             self._report_needless_epoch(event, event.broker, event.incarnation_id, before, epoch, event.index)
 
     def _report_needless_epoch(
@@ -251,6 +267,7 @@ class MetadataConsistency(BaseChecker):
         sent, current = event.partition_epoch, event.current_partition_epoch
         if event.unchanged:
             return
+        self.compared(PARTITION_EPOCH)
         if event.error in (None, "NEW_LEADER_ELECTED") and sent != current:
             self.report(
                 PARTITION_EPOCH,
@@ -265,6 +282,8 @@ class MetadataConsistency(BaseChecker):
         self._require_topic(event, offset, fields["topic_id"], "PartitionRecord")
         epochs = [fields["leader_epoch"], fields["partition_epoch"]]
         before = self._partitions.get(key)
+        if before is not None:
+            self.compared(PARTITION_EPOCH)
         if before is not None and (epochs[0] < before[0] or epochs[1] < before[1]):
             self.report(
                 PARTITION_EPOCH,
@@ -278,6 +297,7 @@ class MetadataConsistency(BaseChecker):
     def _on_partition_change(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         key = (fields["topic_id"], fields["partition"])
         epochs = self._partitions.get(key)
+        self.compared(TOPIC_ID)
         if epochs is None:
             self.report(
                 TOPIC_ID,
@@ -297,6 +317,7 @@ class MetadataConsistency(BaseChecker):
 
     def _on_topic(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         name, topic_id = fields["name"], fields["topic_id"]
+        self.compared(TOPIC_ID)
         holder = self._topics.get(name)
         if holder is not None:
             index = self._topic_ids[holder][1]
@@ -332,6 +353,7 @@ class MetadataConsistency(BaseChecker):
     def _require_topic(self, event: Event, offset: int, topic_id: str, kind: str) -> bool:
         """Return whether the topic exists at this offset. Report a violation if it does not."""
         name = self._topic_ids.get(topic_id, ("", 0))[0]
+        self.compared(TOPIC_ID)
         if self._topics.get(name) == topic_id:
             return True
         self.report(

@@ -14,8 +14,10 @@ removes the resource's other ACL.
 """
 
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
@@ -26,6 +28,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 REQUESTED = Rule(
     "DeletionRequested", "Settings, quotas, credentials, ACLs and offsets are deleted only on request.", "manual"
@@ -63,12 +66,14 @@ class MetadataEntries(BaseChecker):
     """Checks the rules above. Reads with an offset are checked at the end, because a broker may report it first."""
 
     name = "metadata-entries"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (COMMITTED, ACKNOWLEDGED, REQUESTED)
+    due = MappingProxyType({COMMITTED: ev.EntriesRead, ACKNOWLEDGED: ev.SettingChange | ev.AclChange | ev.CreateTopic})
     needs = frozenset({"metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._ensemble = tuple(header.get("zookeepers") or ())
+        self._ensemble = tuple(header.zookeepers)
         self._applied = AppliedEverywhere(header)
         self._was_migrated = False
         self._topic_names: dict[str, str] = {}
@@ -98,6 +103,7 @@ class MetadataEntries(BaseChecker):
 
     def _check_reads(self) -> None:
         for event in self._reads:
+            self.compared(COMMITTED)
             different = differences(event.entries, self._table(_resource(event)).at(event.offset))
             if different:
                 self._report_read(event, f"at metadata offset {event.offset}: {different}")
@@ -124,6 +130,7 @@ class MetadataEntries(BaseChecker):
 
     def _check_removal(self, resource: _Resource, name: str, event: Event) -> None:
         set_by = self._set_by[resource, name]
+        self.compared(REQUESTED)
         if not any(
             (request.ended is None or request.ended > set_by) and _removes(request.invocation, name)
             for request in self._writes.get(resource, ())
@@ -167,6 +174,7 @@ class MetadataEntries(BaseChecker):
             return
         table, shown = self._table(_resource(event)), event.entries
         oldest_offset = -1 if event.f == "describe-acls" else request.oldest_offset
+        self.compared(COMMITTED)
         for name in {**shown, **table.latest}:
             if shown.get(name) not in table.values_since(oldest_offset, name):
                 different = f"{name}: {shown.get(name)} instead of {table.latest.get(name)}"
@@ -182,6 +190,7 @@ class MetadataEntries(BaseChecker):
         )
 
     def _check_write(self, request: _Request, event: ev.Administration) -> None:
+        self.compared(ACKNOWLEDGED)
         table, expected = self._table(_resource(event)), _written(request.invocation)
         if event.f == "create-topic":
             expected = {**dict.fromkeys(table.latest), **expected}

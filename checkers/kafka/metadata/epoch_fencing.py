@@ -20,14 +20,16 @@ controller that sends no broker epoch: the checker then uses the receiver's last
 read (KIP-380).
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 EPOCH_FENCING = Rule(
     "EpochFencing",
@@ -54,10 +56,17 @@ class EpochFencing(BaseChecker):
     """Takes constant time for each event."""
 
     name = "epoch-fencing"
+    claim = ClaimKind.EPOCH_FENCING
     rules = (EPOCH_FENCING, LEADER_EPOCH_MONOTONE)
+    due = MappingProxyType(
+        {
+            EPOCH_FENCING: ev.BrokerState | ev.BrokerHeartbeat | ev.MetadataWrite | ev.AlterPartition,
+            LEADER_EPOCH_MONOTONE: ev.LeaderStart | ev.FollowerStart | ev.IsrChanged,
+        }
+    )
     views = (View.WHOLE,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: node -> (partition, topic id, name of the epoch) -> (epoch, event index), since the node started
         self._applied: dict[int, dict[tuple[str | None, str, str], tuple[int, int]]] = {}
@@ -81,7 +90,10 @@ class EpochFencing(BaseChecker):
     @handles()
     def _check_instance(self, event: ev.CheckedRequest) -> None:
         member, holder = event.member, event.current_member_of_instance
-        if holder not in (None, member):
+        if holder is None:
+            return
+        self.compared(EPOCH_FENCING)
+        if holder != member:
             answer = "accepted it" if event.error is None else f"answered {event.error}"
             self.report(
                 EPOCH_FENCING,
@@ -104,6 +116,8 @@ class EpochFencing(BaseChecker):
         ):
             if own is None or sent is None or own < 0:
                 continue
+            if sent >= 0:
+                self.compared(EPOCH_FENCING)
             if sent < 0 and name == "broker epoch":
                 self._check_unset(event, own, others)
             elif 0 <= sent < own or (sent > own and must_be_equal):
@@ -121,7 +135,10 @@ class EpochFencing(BaseChecker):
     def _check_unset(self, event: ev.RequestAccepted, own: int, others: tuple[int, ...]) -> None:
         """Check a request without a broker epoch against the last registration that its sender has read."""
         listed = self._broker_lists.get(event.controller_epoch, {}).get(event.node)
-        if listed is not None and listed[0] < own:
+        if listed is None:
+            return
+        self.compared(EPOCH_FENCING)
+        if listed[0] < own:
             self.report(
                 EPOCH_FENCING,
                 f"At {seconds(event.time_us)} node {event.node} accepted {_a_or_an(event.request)} "
@@ -146,6 +163,7 @@ class EpochFencing(BaseChecker):
     @handles()
     def _on_alter_partition(self, event: ev.AlterPartition) -> None:
         node = event.node
+        self.compared(EPOCH_FENCING)
         if event.error not in ACCEPTED:
             sent, current = event.broker_epoch, event.current_broker_epoch
             if 0 <= sent < current and event.error != STALE_BROKER_EPOCH:
@@ -185,6 +203,7 @@ class EpochFencing(BaseChecker):
     @handles()
     def _on_heartbeat(self, event: ev.BrokerHeartbeat) -> None:
         sent, current = event.broker_epoch, event.current_broker_epoch
+        self.compared(EPOCH_FENCING)
         if event.error is None and sent != current:
             self.report(
                 EPOCH_FENCING,
@@ -196,6 +215,7 @@ class EpochFencing(BaseChecker):
     @handles()
     def _on_registration(self, event: ev.BrokerRegistration) -> None:
         silent_us = event.previous_silent_us
+        self.compared(EPOCH_FENCING)
         if event.error is None and silent_us is not None:
             self.report(
                 EPOCH_FENCING,
@@ -221,6 +241,7 @@ class EpochFencing(BaseChecker):
         epoch, what = event.leader_epoch, (event.key, event.topic_id)
         roles = self._roles.setdefault(event.node, {})
         known = roles.get(what)
+        self.compared(LEADER_EPOCH_MONOTONE)
         if known is not None and known[0] == epoch:
             self.report(
                 LEADER_EPOCH_MONOTONE,
@@ -243,10 +264,12 @@ class EpochFencing(BaseChecker):
         node, what = event.node, (event.key, topic_id, name)
         applied = self._applied.setdefault(node, {})
         known = applied.get(what)
+        rule = LEADER_EPOCH_MONOTONE if name == "leader epoch" else EPOCH_FENCING
+        self.compared(rule)
         if known is not None and epoch < known[0]:
             about = f" of {event.key}" if event.key else ""
             self.report(
-                LEADER_EPOCH_MONOTONE if name == "leader epoch" else EPOCH_FENCING,
+                rule,
                 f"At {seconds(event.time_us)} node {node} went back to {name} {epoch}{about} ({event.f}), "
                 f"after it had applied {known[0]} (event {known[1]}). Epochs must never decrease within a process.",
                 event,

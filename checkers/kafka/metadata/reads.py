@@ -14,17 +14,21 @@ the order of its reads are not checked.
 """
 
 from collections.abc import Mapping
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.versions import Versions
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
+from fencepost.histories.header import Header
 
 COMMITTED = Rule(
     "CommittedMetadataRead",
@@ -48,13 +52,15 @@ class MetadataReads(BaseChecker):
     """Checks writes and the order of reads at once, and the contents of reads at the end."""
 
     name = "metadata-reads"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (COMMITTED, MONOTONIC, ACKNOWLEDGED)
+    due = MappingProxyType({COMMITTED: ev.DescribeTopics, ACKNOWLEDGED: ev.CreateTopic | ev.DeleteTopic})
     needs = frozenset({"metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: A process id modulo this number is its client.
-        self._clients = max(1, len(header.get("clients") or ()))
+        self._clients = max(1, len(header.clients))
         self._names: dict[str, str] = {}
         self._topics = Versions()
         self._reads: list[ev.DescribeTopics] = []
@@ -77,6 +83,8 @@ class MetadataReads(BaseChecker):
     def _on_read(self, event: ev.MetadataRead) -> None:
         if event.offset < 0:
             self._reads_without_offset += 1
+            if isinstance(event, ev.DescribeTopics):
+                self.skip(COMMITTED, NOT_OBSERVED)
             return
         self._check_order(event, event.process % self._clients)
         if isinstance(event, ev.DescribeTopics):
@@ -100,7 +108,10 @@ class MetadataReads(BaseChecker):
         broker, offset = event.node_, event.offset
         before = self._last.get((client, broker))
         self._last[(client, broker)] = (offset, event.index)
-        if before is not None and offset < before[0]:
+        if before is None:
+            return
+        self.compared(MONOTONIC)
+        if offset < before[0]:
             self.report(
                 MONOTONIC,
                 f"At {seconds(event.time_us)} broker {broker} answered client {client}'s {event.f} from metadata "
@@ -113,6 +124,7 @@ class MetadataReads(BaseChecker):
 
     def _check_topics(self, event: ev.DescribeTopics) -> None:
         offset = event.offset
+        self.compared(COMMITTED)
         different = differences(event.topics, self._topics.at(offset))
         if different:
             self.report(
@@ -127,6 +139,7 @@ class MetadataReads(BaseChecker):
     def _check_write(self, event: ev.CreateTopic | ev.DeleteTopic) -> None:
         topic_id = event.topic_id or ""
         is_done = event.f == "create-topic" or topic_id in self.state.metadata.removed
+        self.compared(ACKNOWLEDGED)
         if not is_done or self._names.get(topic_id) != event.key:
             self.report(
                 ACKNOWLEDGED,

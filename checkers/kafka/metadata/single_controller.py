@@ -12,14 +12,16 @@ Examples of violations:
   the topic that was created at offset 89, and creates it again.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 SINGLE_CONTROLLER = Rule(
     "SingleControllerPerEpoch",
@@ -44,14 +46,17 @@ class SingleController(BaseChecker):
     """Takes constant time for each event."""
 
     name = "single-controller"
+    claim = ClaimKind.SINGLE_CONTROLLER
     rules = (SINGLE_CONTROLLER, PREFIX)
+    due = MappingProxyType(
+        {SINGLE_CONTROLLER: ev.ControllerClaimed | ev.MetadataWrite | ev.ControlRequest, PREFIX: ev.ControllerClaimed}
+    )
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"controller-claimed"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        offered = header.get("observations")
-        self._sees_elections = header.get("mode") != "zk" and (offered is None or "raft-state" in offered)
+        self._sees_elections = header.mode != "zk" and header.offers("raft-state")
         #: controller epoch -> (node, event index) of the first action in that epoch
         self._actors: dict[int, tuple[int, int]] = {}
         #: node -> epoch -> event index, for all elections won since the node started, because a claim may be late
@@ -70,6 +75,7 @@ class SingleController(BaseChecker):
     def _check_action(self, event: ev.ControllerClaimed | ev.MetadataWrite | ev.ControlRequest) -> None:
         node, epoch = event.node, event.controller_epoch
         first, index = self._actors.setdefault(epoch, (node, event.index))
+        self.compared(SINGLE_CONTROLLER)
         if first != node:
             action = _ACTIONS[event.f]
             self.report(
@@ -95,6 +101,7 @@ class SingleController(BaseChecker):
                 (index,),
             )
         next_offset, epoch_start = event.next_offset, event.epoch_start_offset
+        self.compared(PREFIX)
         if next_offset <= epoch_start:
             self.report(
                 PREFIX,

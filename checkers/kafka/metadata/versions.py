@@ -4,6 +4,7 @@ from bisect import bisect_right
 from typing import Any
 
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 
 
@@ -49,9 +50,9 @@ class AppliedEverywhere:
     lags behind from then on.
     """
 
-    def __init__(self, header: dict[str, Any]) -> None:
+    def __init__(self, header: Header) -> None:
         self._offset = -1
-        self._ensemble = tuple(header.get("zookeepers") or ())
+        self._ensemble = tuple(header.zookeepers)
         self._applied: dict[int | None, int] = dict.fromkeys(self._ensemble, -1)
 
     def take(

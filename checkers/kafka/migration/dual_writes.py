@@ -13,8 +13,10 @@ Examples of violations:
 and it is removed without an acknowledgement.
 """
 
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
@@ -24,6 +26,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 BEHIND = Rule(
     "WrittenBehind",
@@ -50,13 +53,15 @@ class DualWrites(MigrationChecker):
     """Keeps every version of each entry in the quorum, and the version that ZooKeeper has reached."""
 
     name = "migration-dual-writes"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (BEHIND, UP_TO, WHOLE)
+    due = MappingProxyType({UP_TO: ev.MigrationWritten})
     views = (View.WHOLE,)
     needs = frozenset({"metadata-applied", "migration-written"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._ensemble = frozenset(header["zookeepers"])
+        self._ensemble = frozenset(header.zookeepers)
         self._zookeeper, self._quorum = MetadataTables(), MetadataTables()
         #: entry -> its versions in the quorum, as (offset, value); entry -> index of the version that ZooKeeper has
         self._versions: dict[Entry, list[tuple[int, Any]]] = {}
@@ -91,9 +96,10 @@ class DualWrites(MigrationChecker):
     @handles()
     def _check_rollback(self, event: ev.MigrationStep) -> None:
         """Compare both sides at a rollback, when ZooKeeper's metadata becomes authoritative again."""
-        if event.step != "delete-znodes":
+        if event.step != "delete-znodes" or not self._has_taken_over:
             return
-        for entry in self._unwritten if self._has_taken_over else ():
+        self.compared(WHOLE)
+        for entry in self._unwritten:
             is_now, was = self._zookeeper.entries.get(entry), self._quorum.entries.get(entry)
             if is_now != was:
                 self.report(
@@ -111,6 +117,7 @@ class DualWrites(MigrationChecker):
         value, versions = self._zookeeper.entries.get(entry), self._versions.get(entry, [])
         reached = self._places.get(entry, 0)
         place = next((place for place in range(reached, len(versions)) if versions[place][1] == value), None)
+        self.compared(BEHIND)
         if place is not None:
             self._places[entry] = place
             if place == len(versions) - 1:
@@ -136,6 +143,7 @@ class DualWrites(MigrationChecker):
     @handles()
     def _check_offset(self, event: ev.MigrationWritten) -> None:
         written = event.offset
+        self.compared(UP_TO)
         for entry in list(self._unwritten):
             versions, place = self._versions[entry], self._places.get(entry, -1)
             due = [offset for offset, _ in versions[place + 1 :] if offset <= written]

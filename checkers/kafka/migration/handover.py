@@ -11,8 +11,10 @@ settings, ACLs, quotas, SCRAM credentials and the next producer id. A topic is e
 did not fail, and may have named it while it had this id.
 """
 
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
@@ -23,6 +25,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 WHOLE = Rule(
     "MetadataArrivesWhole",
@@ -42,13 +45,15 @@ class Handover(MigrationChecker):
     """Compares the two sides once, when the quorum has taken over."""
 
     name = "migration-hand-over"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (WHOLE, ONE_SIDE)
+    due = MappingProxyType({ONE_SIDE: ev.MigrationClaimed})
     views = (View.WHOLE,)
     needs = frozenset({"metadata-applied", "migration-claimed"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._ensemble = frozenset(header["zookeepers"])
+        self._ensemble = frozenset(header.zookeepers)
         self._zookeeper = MetadataTables()
         #: entry -> the offset of the last record about it
         self._offsets: dict[Entry, int] = {}
@@ -86,7 +91,10 @@ class Handover(MigrationChecker):
         if any(takes_over(kind, fields) for _, kind, fields in records):
             self._has_taken_over = True
             self._compare(taken, event)
-        elif taken:
+            return
+        if records:
+            self.compared(ONE_SIDE)
+        if taken:
             self.report(
                 ONE_SIDE,
                 f"At {seconds(event.time_us)} the quorum committed {describe_entry(next(iter(taken)))}, "
@@ -99,7 +107,9 @@ class Handover(MigrationChecker):
         for entry, value in self._claimed.items():
             if taken.get(entry) != value and self._may_be_deleted(entry):
                 self.skip(WHOLE, DELETED_TOPIC)
-            elif taken.get(entry) != value:
+                continue
+            self.compared(WHOLE)
+            if taken.get(entry) != value:
                 self.report(
                     WHOLE,
                     f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "

@@ -13,6 +13,7 @@ from fencepost.checkers.kafka.migration.views import IN_ZOOKEEPER
 from fencepost.checkers.state.metadata_view import PRE_MIGRATION
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
 
 #: Added to the offsets of the quorum, and to those of ZooKeeper after a rollback, so that merged offsets only rise.
 QUORUM_BASE = 10**18
@@ -61,8 +62,8 @@ class _Side(MetadataTables):
 class MergedMetadataLog:
     """Translates events to the merged log. It may be called several times in a row with the same event."""
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self._ensemble = frozenset(header["zookeepers"])
+    def __init__(self, header: Header) -> None:
+        self._ensemble = frozenset(header.zookeepers)
         self._zookeeper, self._quorum = _Side(), _Side()
         #: The quorum's records up to the handover.
         self._early: list[Record] = []

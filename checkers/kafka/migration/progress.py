@@ -23,8 +23,9 @@ only while it reaches the ensemble. These brokers get no updates, and so have no
 
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
@@ -40,6 +41,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 _REMOVE_QUORUM, _DELETE_ZNODES = "remove-quorum", "delete-znodes"
 
@@ -62,7 +64,7 @@ DUAL_WRITE = _rule(
 class DuringMigration(DuringFaults):
     """Checks the time limits on the merged metadata log. It follows the controllers of the side that decides."""
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: The brokers that the deciding side cannot manage, because they run in the other mode.
         self._unmanaged: dict[int, None] = {}
@@ -72,8 +74,8 @@ class DuringMigration(DuringFaults):
         self._is_finalised = False
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return header.get("mode") == MIGRATION
+    def is_wanted(cls, header: Header) -> bool:
+        return header.mode == MIGRATION
 
     @handles()
     def _on_step(self, event: ev.MigrationStep) -> None:
@@ -107,10 +109,10 @@ class DuringMigration(DuringFaults):
             self._update_controller(event)
 
     def _may_control(self, node: int) -> bool:
-        return (node in self.header["controllers"]) != self._is_zookeeper_mode and self._is_up(node)
+        return (node in self.header.controllers) != self._is_zookeeper_mode and self._is_up(node)
 
     def _majorities(self) -> Sequence[Sequence[int]]:
-        return self._quorums if self._is_zookeeper_mode else [*self._quorums, self.header["controllers"]]
+        return self._quorums if self._is_zookeeper_mode else [*self._quorums, self.header.controllers]
 
     def _managed_us(self, node: int) -> int:
         return self._managed_since_us.get(node, 0)
@@ -125,16 +127,18 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
     """Follows the states of the migration driver and the steps of the operator."""
 
     name = "migration-progress"
+    claim = ClaimKind.RECOVERY
     rules = (COMPLETES, ROLLBACK_COMPLETES, STAYS_ROLLED_BACK, DUAL_WRITE)
+    due = MappingProxyType({DUAL_WRITE: ev.MigrationClaimed})
     views = (View.QUORUM,)
     needs = frozenset({"migration-state"})
     #: The quorum's fetches only show that time passes.
     frequent = frozenset({"raft-fetch"})
     consumes = DeadlineChecker.consumes | needs | frequent | {"migration-step", "metadata-applied"}
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        limits_us: dict[str, int] = header.get("recovery_us") or {}
+        limits_us = header.recovery_us
         self._dual_writes = Deadline(
             DUAL_WRITE,
             limits_us.get("connections", 0) + limits_us.get("quorum", 0),
@@ -155,7 +159,7 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
                 self.start(self._dual_writes, event, event.node)
             case ev.MigrationStep(step="zookeeper"):
                 self._rollback = self._rollback or event
-            case ev.MetadataApplied() if self._taken_over_us is None and event.node in self.header["controllers"]:
+            case ev.MetadataApplied() if self._taken_over_us is None and event.node in self.header.controllers:
                 if any(takes_over(kind, fields) for _, kind, fields in event.records):
                     self._on_takeover(event)
             case ev.QuietEnd():
@@ -165,15 +169,16 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
         result = super().finish()
         if self.state.faults.end is None:
             self.notes.append(f"{COMPLETES.name} was not checked: the history ends before the recovery period does")
-        return result if self.state.faults.end or self.counts else self.not_applicable()
+        return result if self.state.faults.end or self.violations else self.not_applicable()
 
     def _dual_writes_needs(self, clock: Clock) -> Iterator[Needs]:
         if self._taken_over_us is not None and self._dual_writes.within_us:
-            majorities = self.header["controllers"], self.header["zookeepers"]
+            majorities = self.header.controllers, self.header.zookeepers
             yield Needs((clock.node,), majorities, not_before_us=self._taken_over_us)
 
     def _on_takeover(self, event: Event) -> None:
         self._taken_over_us = event.time_us
+        self.compared(STAYS_ROLLED_BACK)
         if self._rollback is not None:
             message = (
                 f"The quorum took over the metadata at {seconds(event.time_us)}, although the operator had begun a "
@@ -183,9 +188,11 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
 
     def _on_end(self, event: ev.QuietEnd) -> None:
         operator = read(Operator, event.operator or {})
+        rule, procedure = (ROLLBACK_COMPLETES, "rollback") if operator.rolls_back else (COMPLETES, "migration")
+        if event.operator is not None:
+            self.compared(rule)
         if operator.next is None:
             return
-        rule, procedure = (ROLLBACK_COMPLETES, "rollback") if operator.rolls_back else (COMPLETES, "migration")
         what = f"At {seconds(event.time_us)} the {procedure} is still at the step {operator.next}"
         failed = self.state.faults.failed
         if delaying := sorted(failed if self._has_just_begun(event) else failed.intersection(self._needed(operator))):
@@ -198,7 +205,7 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
 
     def _has_just_begun(self, end: Event) -> bool:
         """Whether the last step may still wait for its timeout, or for a failover."""
-        step, timing = self.state.timeline.last(end.index, ev.MigrationStep), self.header.get("timing") or {}
+        step, timing = self.state.timeline.last(end.index, ev.MigrationStep), self.header.timing
         timeout_us = 2 * timing.get("broker_session_timeout_us", 0) + timing.get("replica_lag_time_max_us", 0)
         return step is not None and end.time_us <= step.time_us + timeout_us + self._dual_writes.within_us
 
@@ -207,12 +214,10 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
         header, failed = self.header, self.state.faults.failed
         if operator.next not in (AWAIT, _REMOVE_QUORUM, _DELETE_ZNODES):
             return [operator.node]
-        sides = (
-            [header["zookeepers"]] if operator.next == _DELETE_ZNODES else [header["zookeepers"], header["controllers"]]
-        )
+        sides = [header.zookeepers] if operator.next == _DELETE_ZNODES else [header.zookeepers, header.controllers]
         needed = [node for side in sides if 2 * len(failed.intersection(side)) >= len(side) for node in side]
         if operator.next == _REMOVE_QUORUM:
-            needed += header["controllers"]
+            needed += header.controllers
         elif operator.next == AWAIT and self._taken_over_us is None:
-            needed += failed.difference(header["zookeepers"])
-        return needed
+            needed += failed.difference(header.zookeepers)
+        return [*needed]

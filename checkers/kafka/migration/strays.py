@@ -9,8 +9,8 @@ majorities of the quorum and the ensemble.
 """
 
 from collections.abc import Iterator
-from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
 from fencepost.checkers.kafka.migration.views import MigrationChecker
@@ -20,12 +20,14 @@ from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 
 class StrayReplicas(MigrationChecker, DeadlineChecker):
     """A clock runs for each replica of a ZooKeeper-mode broker that is no longer assigned to that broker."""
 
     name = "migration-strays"
+    claim = ClaimKind.RECOVERY
     rules = (STRAY,)
     views = (View.QUORUM,)
     needs = frozenset({"log-opened", "replica-stopped", "metadata-applied", "migration-state"})
@@ -33,11 +35,11 @@ class StrayReplicas(MigrationChecker, DeadlineChecker):
     frequent = frozenset({"raft-fetch"})
     consumes = DeadlineChecker.consumes | needs | frequent | {"disk-lost", "migration-step"}
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._deletion = Deadline(
             STRAY,
-            (header.get("recovery_us") or {}).get("connections", 0),
+            header.recovery_us.get("connections", 0),
             "Broker {node} should have deleted its replica of {key}",
             "That replica has been a stray",
             self._deletion_needs,
@@ -89,6 +91,6 @@ class StrayReplicas(MigrationChecker, DeadlineChecker):
             changed_us = max(self._changed_us.get(clock.node, 0), self.state.faults.directories[clock.node])
             yield Needs(
                 (self._driver.node, clock.node),
-                (self.header["controllers"], self.header["zookeepers"]),
+                (self.header.controllers, self.header.zookeepers),
                 not_before_us=max(self._driver.time_us, changed_us),
             )

@@ -6,12 +6,12 @@ controller. `merged_log` is the view for the rules that span the handover, such 
 """
 
 from collections.abc import Callable
-from typing import Any
 
 from fencepost.checkers.core.rule import MIGRATION
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
+from fencepost.histories.header import Header
 
 #: Every zxid is at least this.
 _FIRST_ZXID = 2**32
@@ -31,15 +31,15 @@ class MigrationChecker(BaseChecker):
     """The base class of the checkers that run only in a migration, in any view."""
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return header.get("mode") == MIGRATION or "is_migration" in header
+    def is_wanted(cls, header: Header) -> bool:
+        return header.mode == MIGRATION or header.is_migration
 
 
-def header_for_mode(header: dict[str, Any], mode: str, absent: str) -> dict[str, Any]:
+def header_for_mode(header: Header, mode: str, absent: str) -> Header:
     """Return the header of a run in `mode`, without the observations whose names begin with `absent`."""
-    offered = header.get("observations")
+    offered = header.observations
     kept = None if offered is None else [name for name in offered if not name.startswith(absent)]
-    return {**header, "mode": mode, "is_migration": True, "observations": kept}
+    return header.updated(Header(mode=mode, is_migration=True, observations=kept))
 
 
 def _is_by_zookeeper(decision: ev.Authorised) -> bool:
@@ -47,9 +47,9 @@ def _is_by_zookeeper(decision: ev.Authorised) -> bool:
     return not 0 < decision.metadata_offset < _FIRST_ZXID
 
 
-def quorum_view(header: dict[str, Any]) -> EventView:
+def quorum_view(header: Header) -> EventView:
     """Return the view of the quorum, its controllers and the KRaft brokers."""
-    controllers, ensemble = frozenset(header["controllers"]), frozenset(header["zookeepers"])
+    controllers, ensemble = frozenset(header.controllers), frozenset(header.zookeepers)
 
     def view(event: Event) -> Event | None:
         if isinstance(event, ev.Authorised):
@@ -63,9 +63,9 @@ def quorum_view(header: dict[str, Any]) -> EventView:
     return view
 
 
-def zookeeper_view(header: dict[str, Any]) -> EventView:
+def zookeeper_view(header: Header) -> EventView:
     """Return the view of ZooKeeper and the controllers that use it."""
-    controllers, ensemble = frozenset(header["controllers"]), frozenset(header["zookeepers"])
+    controllers, ensemble = frozenset(header.controllers), frozenset(header.zookeepers)
 
     def view(event: Event) -> Event | None:
         if isinstance(event, ev.Authorised):

@@ -7,8 +7,10 @@ member that it has removed. A commit of which some offsets were refused is count
 have its own. Example: a new coordinator forgets when the group became empty, and counts from its last commit.
 """
 
-from typing import Any, NamedTuple
+from types import MappingProxyType
+from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
@@ -21,6 +23,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 AS_SENT = Rule(
     "CommitAppendedAsSent",
@@ -42,10 +45,12 @@ class CommitRequests(ExchangeChecker):
     """Takes constant time for each commit."""
 
     name = "commit-requests"
+    claim = ClaimKind.COMMITTED_OFFSETS
     rules = (AS_SENT, RETAINED)
+    due = MappingProxyType({RETAINED: ev.OffsetExpired})
     needs = frozenset({ev.GroupRequest.F, ev.OffsetCommitAccepted.F})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: The indexes of the open requests that were appended.
         self._appended: set[int] = set()
@@ -71,8 +76,10 @@ class CommitRequests(ExchangeChecker):
     @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
         request: ev.GroupRequest = self.state.exchanges.answered
+        if request.offsets or response.partial:
+            self.compared(AS_SENT)
         if response.partial:
-            self.skip(AS_SENT, NOT_OBSERVED)
+            self.withdraw(AS_SENT, NOT_OBSERVED)
         elif request.offsets and response.error is None and request.index not in self._appended:
             did = (
                 f"acknowledged the commit of {dict(request.offsets)} by {request.member or 'no member'} in generation "
@@ -111,7 +118,8 @@ class CommitRequests(ExchangeChecker):
         if commit is None:
             self.skip(RETAINED, NOT_OBSERVED)
             return
-        retention_us, place = self.header["timing"]["offsets_retention_us"], (event.node, event.key)
+        self.compared(RETAINED)
+        retention_us, place = self.header.timing["offsets_retention_us"], (event.node, event.key)
         since = min([commit.event, *self.state.timeline.all(ev.GroupMemberRemoved, key=event.key)[:1]])
         if place in self._emptied:
             since = self._emptied[place] or commit.event

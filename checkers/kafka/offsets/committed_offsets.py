@@ -27,18 +27,24 @@ store is checked separately.
 from bisect import insort
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NOT_YET_DUE
+from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
 READABLE = Rule(
@@ -82,9 +88,11 @@ class CommittedOffsets(Generations):
     """
 
     rules = (READABLE, STALE, OWNER, IN_USE)
+    claim = ClaimKind.COMMITTED_OFFSETS
+    due = MappingProxyType({OWNER: ev.GroupAssignment})
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (store, group, topic-partition) -> the accepted commits in the order of their records
         self._commits: dict[tuple[str, str, str], list[_Commit]] = {}
@@ -95,6 +103,7 @@ class CommittedOffsets(Generations):
         #: __consumer_offsets-k -> the commits whose records have not been below a leader's high watermark
         self._unreplicated: dict[str, list[_Commit]] = {}
         self._invoked: dict[int, ev.CommitOffsets | ev.OffsetFetch] = {}
+        self._balance = CommitBalance(header, state)
         self._partition_of: dict[str, str] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the end offset of what the coordinator loaded
         self._loaded: dict[tuple[str, int], int] = {}
@@ -150,6 +159,7 @@ class CommittedOffsets(Generations):
         if invocation is None or event.type != OK:
             return
         if isinstance(invocation, ev.CommitOffsets) and isinstance(event, ev.CommitOffsets):
+            self._balance.acknowledged(invocation, event)
             self._committed(invocation, event)
         elif isinstance(invocation, ev.OffsetFetch) and isinstance(event, ev.OffsetFetch):
             self._fetched(invocation, event)
@@ -214,6 +224,7 @@ class CommittedOffsets(Generations):
 
         may_lag: the fetch may return any earlier commit.
         """
+        self._balance.compared(place[1], place[2], invocation)
         known = self._commits.get(place, [])
         possible: list[_Commit] = []
         required: _Commit | None = None
@@ -221,6 +232,7 @@ class CommittedOffsets(Generations):
             if epoch is not None and commit.position[0] > epoch:
                 continue
             if commit.offset == offset:
+                self.compared(READABLE)
                 return
             possible.append(commit)
             if commit.ok is None or commit.ok >= invocation.index:
@@ -232,12 +244,20 @@ class CommittedOffsets(Generations):
                 required = commit
                 break
             self.skip(READABLE, LOST_WITH_LOG)
-        if (offset == NONE_COMMITTED and required is None) or not self.is_applicable:
+            self._balance.lost(commit.ok, is_expected=True)
+        if not self.is_applicable:
+            return
+        if offset == NONE_COMMITTED and required is None:
+            self.compared(READABLE)
             return
         if offset == NONE_COMMITTED and self._was_deleted(place[2]):
             self.skip(READABLE, DELETED_TOPIC)
             return
+        self.compared(READABLE)
+        violations = self.checks_of(READABLE).violated
         self._report_fetch(place, offset, epoch, required, possible, event)
+        if required is not None and required.ok is not None:
+            self._balance.lost(required.ok, is_expected=self.checks_of(READABLE).violated == violations)
 
     def _report_fetch(
         self,
@@ -294,9 +314,15 @@ class CommittedOffsets(Generations):
         return any(one.was_replicated and not self._is_required(one, event) for one in later)
 
     def _was_deleted(self, partition: str) -> bool:
-        if "offset-deleted" in (self.header.get("observations") or ()):
+        if "offset-deleted" in (self.header.observations or ()):
             return False
-        return bool(self.state.ledger.requests.deletions(partition.rpartition("-")[0]))
+        return bool(self.state.ledger.requests.deletions(topic_of(partition)))
+
+    def finish(self) -> Result:
+        deletions = self.state.ledger.requests.deletions
+        for sentence in self._balance.settle(self.claim_of(READABLE), lambda key: bool(deletions(topic_of(key)))):
+            self.gap(sentence, GapKind.UNSETTLED)
+        return super().finish()
 
     # --- coordinators ---------------------------------------------------------------------------------------------
 

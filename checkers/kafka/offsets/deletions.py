@@ -16,8 +16,9 @@ topic. `CommittedOffsetReadable` finds offsets that vanish without a tombstone.
 """
 
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -30,6 +31,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import KAFKA
 
 STAYS_DELETED = Rule(
@@ -77,10 +79,11 @@ class OffsetDeletions(BaseChecker):
     """Checks the rules above. A group without deletions costs constant time per event."""
 
     name = "offset-deletions"
+    claim = ClaimKind.COMMITTED_OFFSETS
     rules = (STAYS_DELETED, REQUESTED)
     needs = frozenset({"offset-commit-accepted", "offset-deleted", "coordinator-loaded"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._commits: dict[_Place, list[ev.OffsetsAccepted]] = {}
         #: group -> partition -> its deletions
@@ -113,6 +116,7 @@ class OffsetDeletions(BaseChecker):
         if event.error is not None:
             self._refusals[event.node, (group, partition or "")] = event.index
             return
+        self.compared(REQUESTED)
         if isinstance(event, ev.OffsetDeleted) and not self._is_requested(event):
             what = "group" if partition is None else f"offset of {partition} of group"
             self.report(
@@ -179,6 +183,7 @@ class OffsetDeletions(BaseChecker):
                 self._check_fetch((group, partition), offset, begun, event)
 
     def _check_fetch(self, place: _Place, offset: int, begun: _Open, event: ev.OffsetFetch) -> None:
+        self.compared(STAYS_DELETED)
         commits = [
             commit
             for commit in self._commits.get(place, ())
@@ -189,7 +194,7 @@ class OffsetDeletions(BaseChecker):
                 commit.index < deletion.since and commit.coordinator_epoch <= deletion.epoch for commit in commits
             ) and self._is_visible(deletion, commits[-1].partition, begun, event):
                 if deletion.topic_id and self._refusals.get((deletion.event.node, place), -1) >= deletion.since:
-                    self.skip(STAYS_DELETED, DELETED_TOPIC)
+                    self.withdraw(STAYS_DELETED, DELETED_TOPIC)
                     continue
                 self.report(
                     STAYS_DELETED,

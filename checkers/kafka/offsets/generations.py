@@ -13,7 +13,6 @@ retention and is deleted (KAFKA-4682).
 
 from collections import defaultdict
 from dataclasses import dataclass, field
-from typing import Any
 
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -22,6 +21,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 STALE = Rule(
     "CommittedOffsetNeverOverwrittenByStaleGeneration",
@@ -57,7 +57,7 @@ class Generations(BaseChecker):
 
     name = "committed-offsets"
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._groups: dict[tuple[str, int | None, int], _GroupState] = defaultdict(_GroupState)
 
@@ -102,6 +102,7 @@ class Generations(BaseChecker):
     @handles()
     def _assignment(self, event: ev.GroupAssignment) -> None:
         group, generation = self._group(event), event.generation
+        self.compared(OWNER)
         owners: dict[str, str] = {}
         for member, partitions in sorted(event.assignment.items()):
             for partition in partitions:
@@ -120,6 +121,7 @@ class Generations(BaseChecker):
         generation, current = event.generation, event.current_generation
         if generation < 0 or event.protocol is not None:
             return
+        self.compared(STALE)
         accepted = (
             f"Broker {event.node}, the coordinator of group {event.key} in epoch {event.coordinator_epoch}, "
             f"accepted a commit from member {member} of generation {generation} at {seconds(event.time_us)}"
@@ -147,6 +149,7 @@ class Generations(BaseChecker):
                 )
 
     def _check_unused(self, event: ev.Tombstone) -> None:
+        self.compared(IN_USE)
         group, partition = self._group(event), event.of
         owner = group.assigned.get(partition or "")
         ended = f"{'expired' if event.f == 'offset-expired' else 'was deleted'} at {seconds(event.time_us)}"

@@ -18,8 +18,8 @@ counted as not checked during a commit of that partition, or if the ZooKeeper se
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -29,6 +29,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
 MONOTONE = Rule(
@@ -59,13 +60,14 @@ class OffsetOwners(BaseChecker):
     """Takes constant time per event."""
 
     name = "offset-owners"
+    claim = ClaimKind.COMMITTED_OFFSETS
     rules = (STALE, MONOTONE, AGREE)
     needs = frozenset({"partition-owned", "offset-commit-accepted"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._clients: list[int] = list(header.get("clients") or ())
-        dual = (header.get("consumer_config") or {}).get("dual.commit.enabled") == "true"
+        self._clients: list[int] = list(header.clients)
+        dual = header.consumer_config.get("dual.commit.enabled") == "true"
         self._setting = "dual.commit.enabled=true" if dual else "offsets.storage=zookeeper"
         self._places: dict[tuple[str, str], _PartitionOffset] = {}
         #: process -> its open commit or read
@@ -90,12 +92,14 @@ class OffsetOwners(BaseChecker):
 
     def _committed(self, place: _PartitionOffset, partition: str, offset: int, event: ev.OffsetCommitAccepted) -> None:
         before, place.committed = place.committed, event
+        self.compared(STALE)
+        self.compared(MONOTONE)
         owner = place.owner
         if owner is None or owner.session == event.session:
             return
         invocation = self._author(event.key, partition, offset)
         if invocation is None:
-            self.skip(STALE, NOT_OBSERVED)
+            self.withdraw(STALE, NOT_OBSERVED)
             return
         if (member := invocation.member) == owner.owner:
             return  # The owner wrote from a new session while its old one still exists.
@@ -151,13 +155,14 @@ class OffsetOwners(BaseChecker):
     ) -> None:
         zxids = event.zxids or {}
         for partition, offset in stores[KAFKA].items():
+            self.compared(AGREE)
             last = self._place(event.key, partition).committed
             found = stores[ZOOKEEPER][partition]
             if found == offset:
                 continue
             is_committing = any(one.offsets is None or partition in one.offsets for one in overlapping)
             if is_committing or (last is not None and last.zxid > zxids[partition]):
-                self.skip(AGREE, NOT_YET_DUE)
+                self.withdraw(AGREE, NOT_YET_DUE)
                 continue
             self.report(
                 AGREE,

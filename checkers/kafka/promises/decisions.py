@@ -13,8 +13,10 @@ An epoch that all of them together can explain is counted as not checked.
 """
 
 from collections import defaultdict
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -24,6 +26,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 DECIDED = Rule(
     "DecidedBeforeUsed",
@@ -36,17 +39,19 @@ class Decisions(BaseChecker):
     """Constant time for each event and record."""
 
     name = "decisions"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (DECIDED,)
+    due = MappingProxyType({DECIDED: ev.ControllerClaimed})
     needs = frozenset({ev.Promise.F})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         """Older histories have no promises of ZooKeeper servers, whose majorities would seem to be missing."""
-        return ev.Promise.F in (header.get("observations") or (ev.Promise.F,))
+        return header.offers(ev.Promise.F)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._servers = len(header.get("zookeepers") or ())
+        self._servers = len(header.zookeepers)
         #: The nodes that have agreed: to (epoch, candidate); to a ZooKeeper epoch; to a zxid that is not applied yet.
         self._votes: dict[tuple[int, int | None], set[int | None]] = {}
         self._epochs: dict[int, set[int | None]] = {}
@@ -100,7 +105,9 @@ class Decisions(BaseChecker):
         self._applied_zxid = zxid
         if zxid >> 32 == event.current_epoch:
             agreed = self._logged.pop(zxid, ())
-            if 2 * len(agreed) <= self._servers:
+            if 2 * len(agreed) > self._servers:  # For speed, a check that passes gets no words.
+                self.compared(DECIDED)
+            else:
                 self._check_majority(event, f"applied zxid {zxid:#x}", set(agreed), self._servers)
 
     @handles()
@@ -108,20 +115,25 @@ class Decisions(BaseChecker):
         what, promised = event.what, event.promised
         if what == "current epoch":
             self._epochs.setdefault(promised, set()).add(event.node)
-        elif what.startswith("producer id") and promised[1] > self._next_producer_id:
-            self._report(
-                event,
-                f"used producer ids up to {promised[1]}, but only those below {self._next_producer_id} are "
-                "allocated in the committed metadata",
-            )
+        elif what.startswith("producer id"):
+            self.compared(DECIDED)
+            if promised[1] > self._next_producer_id:
+                self._report(
+                    event,
+                    f"used producer ids up to {promised[1]}, but only those below {self._next_producer_id} are "
+                    "allocated in the committed metadata",
+                )
 
     def _check_committed(self, event: ev.ReplicaEvent, field: str, epoch: int) -> None:
         state = self.state.metadata.partitions.get(identity(event.key, event.topic_id))
-        if state is None or epoch <= getattr(state, field):
+        if state is None:
             return
-        if event.topic_id in self.state.metadata.forgotten and epoch <= self._highest_possible(event, field):
+        if epoch <= getattr(state, field):
+            self.compared(DECIDED)
+        elif event.topic_id in self.state.metadata.forgotten and epoch <= self._highest_possible(event, field):
             self.skip(DECIDED, QUORUM_WIPED)
         else:
+            self.compared(DECIDED)
             self._report(
                 event,
                 f"used the {field.replace('_', ' ')} {epoch} of {event.key}, but only {getattr(state, field)} "
@@ -141,6 +153,7 @@ class Decisions(BaseChecker):
         return int(max(whole, default=0)) + len(records) - len(whole)
 
     def _check_majority(self, event: Event, did: str, agreed: set[Any], members: int) -> None:
+        self.compared(DECIDED)
         if 2 * len(agreed) <= members:
             self._report(event, f"{did}, but only {sorted(agreed)} of {members} members had agreed")
 

@@ -9,8 +9,10 @@ follower truncates records that it has fetched from the leader of its current ep
 *PromiseKept.* A node whose disk was wiped has promised nothing. Its last promise is counted as not checked.
 """
 
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -19,6 +21,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 DURABLE = Rule(
     "DurableBeforePromised",
@@ -39,12 +42,14 @@ class Promises(BaseChecker):
     """Constant time for each event, except for producer ids."""
 
     name = "promises"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (DURABLE, KEPT)
+    due = MappingProxyType({DURABLE: ev.Promise | ev.ControllerClaimed})
     views = (View.WHOLE,)
     needs = frozenset({ev.Promise.F})
     consumes = frozenset({"raft-append", "node-started"})  # through the timeline
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: voter -> the epoch and the candidate of its last vote, and the event
         self._votes: dict[int | None, tuple[int, int, int]] = {}
@@ -70,6 +75,7 @@ class Promises(BaseChecker):
             self._on_producer_ids(event, what, *promised)
             return
         durable = event.durable
+        self.compared(DURABLE)
         if durable != promised if what == "vote" else durable < promised:
             self._report_not_durable(event, f"promised the {what} {promised}", durable)
         if what == "current epoch":
@@ -84,6 +90,7 @@ class Promises(BaseChecker):
             return
         state, epoch, (durable_epoch, durable_vote) = event.state, event.leader_epoch, event.durable
         vote = event.node if state in ("leader", "candidate") else event.voted
+        self.compared(DURABLE)
         if durable_epoch < epoch or (durable_epoch == epoch and vote not in (None, durable_vote)):
             self._report_not_durable(
                 event, f"became {state} with the epoch and vote {[epoch, vote]}", [durable_epoch, durable_vote]
@@ -91,10 +98,12 @@ class Promises(BaseChecker):
         given = self._votes.get(event.node)
         # A former leader needs no vote in memory: it remains the leader of its epoch.
         kept = event.node if event.leader == event.node or durable_vote == event.node else vote
-        if given is not None and given[0] == epoch and given[1] != kept:
-            self._report_withdrawn(
-                event, f"became {state} in epoch {epoch} without its vote for {given[1]} in that epoch", given[2]
-            )
+        if given is not None and given[0] == epoch:
+            self.compared(KEPT)
+            if given[1] != kept:
+                self._report_withdrawn(
+                    event, f"became {state} in epoch {epoch} without its vote for {given[1]} in that epoch", given[2]
+                )
         if vote is not None:
             self._votes[event.node] = (epoch, vote, event.index)
 
@@ -102,6 +111,7 @@ class Promises(BaseChecker):
     def _on_truncation(self, event: ev.RaftTruncate) -> None:
         append = self.state.timeline.last_of_process(event.index, ev.RaftAppend, ev.RaftTruncate, node=event.node)
         end_offset = event.end_offset
+        self.compared(KEPT)
         if (
             isinstance(append, ev.RaftAppend)
             and append.leader_epoch == event.leader_epoch
@@ -116,12 +126,16 @@ class Promises(BaseChecker):
 
     def _check_accepted(self, event: Event, epoch: int, did: str) -> None:
         promise = self._accepted.get(event.node)
-        if promise is not None and epoch < promise.promised:
+        if promise is None:
+            return
+        self.compared(KEPT)
+        if epoch < promise.promised:
             self._report_withdrawn(
                 event, f"{did} {epoch}, although it had accepted epoch {promise.promised}", promise.index
             )
 
     def _on_producer_ids(self, event: ev.Promise, what: str, first: int, end: int) -> None:
+        self.compared(KEPT)
         for other in self._producer_ids[what]:
             if first < other.promised[1] and other.promised[0] < end:
                 self._report_withdrawn(

@@ -14,8 +14,9 @@ recorded at most that often. It adds another quarter for messages, timers and fs
 """
 
 from collections.abc import Iterator
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM
@@ -24,6 +25,7 @@ from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker,
 from fencepost.checkers.policy.causes import MOVED_CLOCK
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import NodeStarted, NodeStopped, RaftFetch, RaftState, RaftVoters
 
 STALE_LEADER = timed_rule(
@@ -42,14 +44,16 @@ class StaleLeader(DeadlineChecker):
     """A clock runs for each leader. It restarts whenever a majority has fetched."""
 
     name = "raft-stale-leader"
+    claim = ClaimKind.RECOVERY
     rules = (STALE_LEADER,)
+    due = MappingProxyType({STALE_LEADER: RaftFetch})
     views = (View.QUORUM,)
     needs = frozenset({"raft-state", "raft-fetch"})
     frequent = frozenset({"raft-fetch"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        timeout_us: int = (header.get("timing") or {}).get("controller_quorum_fetch_timeout_us", _FETCH_TIMEOUT_US)
+        timeout_us: int = header.timing.get("controller_quorum_fetch_timeout_us", _FETCH_TIMEOUT_US)
         self._window_us = timeout_us * 3 // 2
         self._resignation = Deadline(
             STALE_LEADER,
@@ -86,11 +90,11 @@ class StaleLeader(DeadlineChecker):
             self.restart(self._resignation, max(start, fetches[-needed]), node)
 
     def _resignation_needs(self, clock: Clock) -> Iterator[Needs]:
-        if self.state.faults.has_moved_clock(clock.node) and self.is_new(clock.start.index):
-            self.skip(STALE_LEADER, MOVED_CLOCK)
+        if self.state.faults.has_moved_clock(clock.node):
+            self.skip_clock(self._resignation, clock, MOVED_CLOCK)
         if others := len(set(self.state.voters.of(clock.node)) - {clock.node}):
             yield Needs((clock.node,), extra_us=self._window_us if others > 2 else 0, only_timers=True)
 
     def finish(self) -> Result:
         result = super().finish()
-        return result if len(self.state.voters.known) > 1 or self.counts else self.not_applicable()
+        return result if len(self.state.voters.known) > 1 or self.violations else self.not_applicable()

@@ -16,8 +16,9 @@ Where voters can change, a wiped disk explains no second vote or leader, because
 a voter.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
@@ -28,6 +29,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 ELECTION_SAFETY = Rule(
     "ElectionSafety", "At most one voter becomes the leader of an epoch.", "Raft", modes=WITH_QUORUM, assumes=()
@@ -59,12 +61,14 @@ class RaftElections(BaseChecker):
     """Takes constant time for each event."""
 
     name = "raft-elections"
+    claim = ClaimKind.SINGLE_CONTROLLER
     rules = (ELECTION_SAFETY, SINGLE_LEADER, VOTE_ONCE, MONOTONIC_EPOCH)
+    due = MappingProxyType({MONOTONIC_EPOCH: ev.RaftState, VOTE_ONCE: ev.RaftVoteGranted})
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     views = (View.QUORUM,)
     needs = frozenset({"raft-state"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: epoch -> (leader, event index), for the first node that became its leader and the first that was named as
         #: such
@@ -84,6 +88,8 @@ class RaftElections(BaseChecker):
     def _on_state(self, event: ev.RaftState) -> None:
         node, epoch = event.node, event.leader_epoch
         known = self._epochs.get(node)
+        if known is not None or node not in self._wiped:  # The first check after a wipe is counted as skipped.
+            self.compared(MONOTONIC_EPOCH)
         if known is not None and epoch < known[0]:
             self.report(
                 MONOTONIC_EPOCH,
@@ -99,6 +105,7 @@ class RaftElections(BaseChecker):
             self._on_named(event, node, event.leader, epoch)
 
     def _on_leader(self, event: Event, node: int, epoch: int) -> None:
+        self.compared(ELECTION_SAFETY)
         first = self._leaders.setdefault(epoch, (node, event.index))
         if first[0] == node:
             return
@@ -109,6 +116,7 @@ class RaftElections(BaseChecker):
         self._report_second_leader(ELECTION_SAFETY, message, event, epoch, first)
 
     def _on_named(self, event: Event, node: int, leader: int, epoch: int) -> None:
+        self.compared(SINGLE_LEADER)
         first = self._named.setdefault(epoch, (leader, event.index))
         if first[0] == leader:
             return
@@ -140,6 +148,7 @@ class RaftElections(BaseChecker):
         node, epoch, candidate = event.node, event.leader_epoch, event.candidate
         self._votes.setdefault((node, epoch), (candidate, event.index))
         last = self._last_votes.setdefault((node, epoch), (candidate, event.index))
+        self.compared(VOTE_ONCE)
         if last[0] == candidate:
             return
         self._last_votes[(node, epoch)] = (candidate, event.index)

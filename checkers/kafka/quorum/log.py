@@ -20,8 +20,9 @@ Examples of violations:
 no majority; `metadata.consistency` checks what observers apply.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
@@ -33,6 +34,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 LOG_MATCHING = Rule(
     "LogMatching",
@@ -89,11 +91,22 @@ class RaftLogRules(BaseChecker):
     """The work for each event is linear in the number of its batches."""
 
     name = "raft-log"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (LOG_MATCHING, MAJORITY, COMPLETENESS, CONSISTENT, MONOTONIC, NO_TRUNCATION, NO_ILLEGAL_STATE)
+    due = MappingProxyType(
+        {
+            LOG_MATCHING: ev.RaftAppend,
+            MAJORITY: ev.RaftHighWatermark,
+            COMPLETENESS: ev.ControllerClaimed,
+            MONOTONIC: ev.RaftHighWatermark,
+            NO_TRUNCATION: ev.RaftTruncate,
+            NO_ILLEGAL_STATE: ev.RaftFatal | ev.ControllerFatal,
+        }
+    )
     views = (View.QUORUM,)
     needs = frozenset({"raft-append", "raft-high-watermark"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._ledger = QuorumLedger(state.voters)
         #: identity -> (content, batch before it or None if not known)
@@ -118,6 +131,7 @@ class RaftLogRules(BaseChecker):
 
     @handles()
     def _on_fatal(self, event: ev.RaftFatal | ev.ControllerFatal) -> None:
+        self.compared(NO_ILLEGAL_STATE)
         message = (
             f"At {seconds(event.time_us)} the {_COMPONENTS[event.f]} of node {event.node} stopped its process: "
             f"{event.reason}. This must never happen in a correct quorum."
@@ -133,6 +147,7 @@ class RaftLogRules(BaseChecker):
     @handles()
     def _on_append(self, event: ev.RaftAppend) -> None:
         log = self._ledger.log(event.node)
+        self.compared(LOG_MATCHING, len(event.entries))
         for base, epoch, digest, records in event.entries:
             batch = Batch(base, base + records, epoch, digest, event.index)
             if base < log.end:
@@ -202,6 +217,7 @@ class RaftLogRules(BaseChecker):
     @handles()
     def _on_truncate(self, event: ev.RaftTruncate) -> None:
         end, high_watermark = event.end_offset, event.high_watermark
+        self.compared(NO_TRUNCATION)
         if high_watermark is not None and end < high_watermark:
             previous = self._high_watermarks.get(event.node)
             self.report(
@@ -246,6 +262,7 @@ class RaftLogRules(BaseChecker):
         batch = furthest.last
         if batch is None:
             return
+        self.compared(MAJORITY)
         self._require_majority(
             event,
             batch,
@@ -263,6 +280,7 @@ class RaftLogRules(BaseChecker):
     def _on_high_watermark(self, event: ev.RaftHighWatermark) -> None:
         node, end = event.node, event.high_watermark
         previous = self._high_watermarks.get(node)
+        self.compared(MONOTONIC)
         if previous is not None and end < previous[0]:
             self.report(
                 MONOTONIC,
@@ -285,6 +303,7 @@ class RaftLogRules(BaseChecker):
         if reports is None or epoch < self._newest_report:
             self._check_order_of_epochs(event, commit)
         self._newest_report = max(self._newest_report, epoch)
+        self.compared(MAJORITY)
         if last is not None:
             self._check_majority(event, commit, last)
         elif end > log.reach:
@@ -361,7 +380,9 @@ class RaftLogRules(BaseChecker):
             known = committed.get(batch.base)
             if known is None:
                 committed[batch.base] = (batch, node)
-            elif known[0].epoch != batch.epoch or known[0].digest != batch.digest or known[0].end != batch.end:
+                continue
+            self.compared(CONSISTENT)
+            if known[0].epoch != batch.epoch or known[0].digest != batch.digest or known[0].end != batch.end:
                 other, other_node = known
                 message = (
                     f"At {seconds(event.time_us)} voter {node} moved its high watermark to {end}. At offset "
@@ -387,6 +408,7 @@ class RaftLogRules(BaseChecker):
             key=lambda last: last.end,
             default=None,
         )
+        self.compared(COMPLETENESS)
         if earlier is not None and earlier.last is not None and not log.holds(earlier.last):
             self._report_incomplete(event, event.node, epoch, log.end, earlier, earlier.last)
 
@@ -394,6 +416,7 @@ class RaftLogRules(BaseChecker):
         """Check leaders that are already elected, because a deposed leader may still commit with earlier fetches."""
         if commit.last is None or commit.epoch >= self._newest_elected:
             return
+        self.compared(COMPLETENESS)
         for epoch in sorted(self._elected):
             node, end, index = self._elected[epoch]
             if epoch > commit.epoch and end < commit.end:

@@ -13,9 +13,9 @@ candidate if, without the voters that were loyal before its pre-vote began, no m
 - Nothing is checked with `fencepost.raft.prevote`=false, as in Kafka 3.9.
 """
 
-from typing import Any
+from types import MappingProxyType
 
-from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -23,6 +23,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 LEADER_STABILITY = Rule(
     "LeaderStability",
@@ -37,13 +38,15 @@ class LeaderStability(BaseChecker):
     """Takes constant time for each event, and looks at every voter for each new candidate."""
 
     name = "raft-stability"
+    claim = ClaimKind.RECOVERY
     rules = (LEADER_STABILITY,)
+    due = MappingProxyType({LEADER_STABILITY: ev.ControllerClaimed})
     views = (View.QUORUM,)
     needs = frozenset({"raft-state", "raft-append", "raft-high-watermark"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        properties = header.get("properties") or {}
+        properties = header.properties
         self._has_pre_vote = str(properties.get("fencepost.raft.prevote", "true")).lower() != "false"
         #: voter -> (state, epoch, event)
         self._states: dict[int, tuple[str, int, Event]] = {}
@@ -69,8 +72,10 @@ class LeaderStability(BaseChecker):
         self._loyal.pop(node, None)
         if state == "leader":
             self._loyal[node] = event
-        elif state == "candidate" and self._has_pre_vote and before is not None and epoch > before[1]:
-            self._check(event, node, epoch, before[2] if before[0] == "prospective" else event)
+        elif state == "candidate" and self._has_pre_vote:
+            self.compared(LEADER_STABILITY)
+            if before is not None and epoch > before[1]:
+                self._check(event, node, epoch, before[2] if before[0] == "prospective" else event)
 
     def _check(self, event: Event, node: int, epoch: int, pre_vote: Event) -> None:
         voters = self.state.voters.of(node)
@@ -90,5 +95,6 @@ class LeaderStability(BaseChecker):
             (pre_vote.index, *(since.index for since in loyal.values())),
         )
 
-    def finish(self) -> Result:
-        return super().finish() if self._has_pre_vote else self.not_applicable()
+    @property
+    def is_applicable(self) -> bool:
+        return self._has_pre_vote and super().is_applicable

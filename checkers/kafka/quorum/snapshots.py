@@ -18,18 +18,21 @@ records were written between the two.
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 AT_LOG_START = Rule(
     "SnapshotAtLogStart",
@@ -66,15 +69,24 @@ class RaftSnapshots(BaseChecker):
     """Takes constant time for each event, and one binary search for each snapshot."""
 
     name = "raft-snapshots"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (AT_LOG_START, DURABLE, NEVER_LOAD, EQUIVALENCE, NOT_STARTING)
+    due = MappingProxyType(
+        {
+            AT_LOG_START: ev.RaftLogStart,
+            NEVER_LOAD: ev.RaftSnapshotLoaded,
+            EQUIVALENCE: ev.RaftSnapshotCreated | ev.RaftSnapshotLoaded,
+            NOT_STARTING: ev.RaftSnapshotCreated,
+        }
+    )
     views = (View.QUORUM,)
     needs = frozenset({"raft-snapshot-created"})
     consumes = frozenset({"raft-high-watermark", "controller-claimed", "controller-renounced"})  # through the timeline
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._voters = frozenset(header.get("voters") or header.get("controllers") or ())
-        self._controllers = frozenset(header.get("controllers") or ())
+        self._voters = frozenset(header.voters or header.controllers)
+        self._controllers = frozenset(header.controllers)
         #: broker -> index of its start event, until it has caught up with its own registration
         self._starting: dict[int, int] = {}
         self._logs: dict[int, VoterLog] = defaultdict(VoterLog)
@@ -107,6 +119,7 @@ class RaftSnapshots(BaseChecker):
         if event.key == METADATA_LOG:
             self._logs[event.node].truncate(event.from_offset)
         elif event.key.endswith(SUFFIX) and not event.wiped:
+            self.compared(DURABLE)
             self.report(
                 DURABLE,
                 f"At {seconds(event.time_us)} node {event.node} lost its snapshot {event.key}, which was not synced. A "
@@ -134,6 +147,7 @@ class RaftSnapshots(BaseChecker):
         node = event.node
         start, earliest = event.log_start_offset, event.earliest_snapshot_end_offset
         self._logs[node].delete_before(start)
+        self.compared(AT_LOG_START)
         if start > 0 and (earliest is None or earliest < start):
             has = "has no snapshot" if earliest is None else f"has an earliest snapshot that ends at {earliest}"
             self.report(
@@ -148,6 +162,7 @@ class RaftSnapshots(BaseChecker):
         node, end, epoch = event.node, event.end_offset, event.epoch
         if node in self._voters:
             self._check_name(event, node, end, epoch)
+        self.compared(NOT_STARTING)
         if node in self._starting:
             self.report(
                 NOT_STARTING,
@@ -158,6 +173,7 @@ class RaftSnapshots(BaseChecker):
             )
 
     def _check_name(self, event: Event, node: int, end: int, epoch: int) -> None:
+        self.compared(AT_LOG_START)
         moved = self.state.timeline.last_of_process(event.index, ev.RaftHighWatermark, node=node)
         if moved is None or end > moved.high_watermark:
             known = "unknown" if moved is None else str(moved.high_watermark)
@@ -184,6 +200,7 @@ class RaftSnapshots(BaseChecker):
         node, end = event.node, event.end_offset
         claim = self.state.timeline.node(node).now.claim
         before = self._loaded.setdefault(node, {})
+        self.compared(NEVER_LOAD)
         if claim is None:
             before[end] = True
         elif event.state == "leader" and end not in before:
@@ -222,15 +239,16 @@ class RaftSnapshots(BaseChecker):
         self._written.append(event.end_offset)
 
     def _compare_with_images(self) -> None:
+        """Each offset at which a snapshot ends is one check."""
         ends = sorted(self._images)
         written = sorted(self._written)
         for end, (digest, event) in self._snapshots.items():
             position = bisect_right(ends, end) - 1
-            if position < 0:
+            if position < 0 or bisect_right(written, end) > bisect_left(written, ends[position] + 1):
+                self.skip(EQUIVALENCE, NOT_OBSERVED)  # The image at this offset is unknown.
                 continue
+            self.compared(EQUIVALENCE)
             nearest = ends[position]
-            if bisect_right(written, end) > bisect_left(written, nearest + 1):
-                continue  # The image at this offset is unknown.
             image, index = self._images[nearest]
             if image != digest:
                 self.report(

@@ -26,8 +26,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, combinations
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.core.rule import MIGRATION, ZK
@@ -41,6 +42,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 
 CONTROLLER = timed_rule(
     "ControllerBoundedTime",
@@ -83,18 +85,20 @@ class DuringFaults(DeadlineChecker):
     """Runs a clock for everything that the cluster still has to repair."""
 
     name = "recovery-during-faults"
+    claim = ClaimKind.RECOVERY
     rules = (CONTROLLER, UNFENCED, LEADER, ISR, COORDINATOR, COMMIT)
+    due = MappingProxyType({CONTROLLER: ev.ControllerClaimed, UNFENCED: ev.BrokerState, LEADER: ev.LeaderStart})
     needs = frozenset({"controller-claimed", "controller-renounced", "metadata-applied", "leader-start"})
     consumes = DeadlineChecker.consumes | {ev.DeleteTopic.F}
     frequent = frozenset({"metadata-applied", "log-append", "high-watermark"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._limits_us: dict[str, int] = defaultdict(int, header.get("recovery_us") or {})
-        self._is_zookeeper_mode = header.get("mode") in (ZK, MIGRATION)
+        self._limits_us: dict[str, int] = defaultdict(int, header.recovery_us)
+        self._is_zookeeper_mode = header.mode in (ZK, MIGRATION)
         #: The ZooKeeper servers, or the voter set in force and the other sets that some voters still use.
-        self._quorums = [tuple(header.get("zookeepers") or ()) if self._is_zookeeper_mode else state.voters.known]
-        self._brokers: dict[int, None] = dict.fromkeys(header.get("brokers") or ())
+        self._quorums = [tuple(header.zookeepers) if self._is_zookeeper_mode else state.voters.known]
+        self._brokers: dict[int, None] = dict.fromkeys(header.brokers)
         #: node -> controller epoch, for the nodes that have claimed an epoch and not renounced it
         self._claims: dict[int, int] = {}
         self._controller: int | None = None
@@ -161,16 +165,21 @@ class DuringFaults(DeadlineChecker):
             "Its high watermark has not moved",
             self._commit_needs,
         )
-        if self.header.get("recovery_us"):
+        if self.header.recovery_us:
             self.start(self._activation, Event(0, 0, OBSERVE, "start"))
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         """In a migration, `migration.progress.DuringMigration` checks these rules."""
-        return header.get("mode") != MIGRATION
+        return header.mode != MIGRATION
+
+    @property
+    def is_applicable(self) -> bool:
+        """Nothing is checked if the header has no time limits."""
+        return bool(self.header.recovery_us) and super().is_applicable
 
     def handler_for(self, event: Event) -> Handler | None:
-        return super().handler_for(event) if self.header.get("recovery_us") else None
+        return super().handler_for(event) if self.header.recovery_us else None
 
     def before_stop(self, event: ev.NodeStopped) -> None:
         for name, state in self.state.metadata.partitions.items():
@@ -178,9 +187,7 @@ class DuringFaults(DeadlineChecker):
                 self._restart_election(name, state.leader, event)
 
     def finish(self) -> Result:
-        """Note for how long the rules were suspended. Nothing is checked if the header has no time limits."""
-        if not self.header.get("recovery_us"):
-            return self.not_applicable()
+        """Note for how long the rules were suspended."""
         total_us, kinds, next_us = 0, set(), self.now_us
         for event, until_us in reversed(self._suspensions):
             total_us, next_us = total_us + max(0, min(until_us, next_us) - event.time_us), event.time_us

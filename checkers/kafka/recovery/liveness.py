@@ -24,8 +24,9 @@ controller asks it to delete it.
 """
 
 from bisect import bisect_right
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.core.rule import WITH_QUORUM, ZK
@@ -43,6 +44,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 
 LEADER_ELECTED = timed_rule(
@@ -90,15 +92,17 @@ class Liveness(RecoveryChecker):
     """Takes constant time for each event, and goes through the final state once."""
 
     name = "liveness"
+    claim = ClaimKind.RECOVERY
     rules = (LEADER_ELECTED, CONTROLLER, METADATA, UNFENCED, ISR, REASSIGNED, STRAY, *SERVICE_RULES, CONSUMED)
+    due = MappingProxyType({LEADER_ELECTED: ev.QuietEnd, METADATA: ev.QuietEnd, ISR: ev.QuietEnd})
     views = (View.QUORUM,)
     consumes = LateOperations.consumes
     #: The rule about brokers, and how a broker that the controller does not accept is described.
     BROKER_RULE, NOT_ACCEPTED = UNFENCED, "is fenced in the committed metadata"
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._operations = LateOperations(state, max(1, len(header.get("clients") or ())))
+        self._operations = LateOperations(state, max(1, len(header.clients)))
         #: Each `metadata-applied` that went further than all earlier ones.
         self._images: list[ev.MetadataApplied] = []
         #: broker or partition -> the event of its last committed change
@@ -106,11 +110,10 @@ class Liveness(RecoveryChecker):
         self._survivors = Survivors(header, state)
         #: The final state of each surviving server.
         self._nodes: dict[int, Server] = {}
-        self._is_checked = False
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return header.get("mode") != ZK
+    def is_wanted(cls, header: Header) -> bool:
+        return header.mode != ZK
 
     def handler_for(self, event: Event) -> Handler | None:
         return super().handler_for(event) or self._operations.handler_for(event)
@@ -124,21 +127,27 @@ class Liveness(RecoveryChecker):
             self._changed.update((change.partition, event) for change in changes.partitions)
             self._changed.update((change.broker, event) for change in changes.brokers)
 
+    @property
+    def is_applicable(self) -> bool:
+        """Whether the history has a final state to check."""
+        heal, end = self.state.faults.heal, self.state.faults.end
+        return heal is not None and end is not None and self._has_had_time(heal, end) and self._is_at_rest(heal, end)
+
     def finish(self) -> Result:
-        if self._is_checked:
-            return super().finish()
-        why = "the history ends before the recovery period does" if self.state.faults.heal else "there was no heal"
-        self.notes.append(f"liveness was not checked: {why}")
-        return self.not_applicable()
+        if not self.is_applicable:
+            why = "the history ends before the recovery period does" if self.state.faults.heal else "there was no heal"
+            self.notes.append(f"liveness was not checked: {why}")
+        return super().finish()
 
     @handles()
     def _on_end(self, end: ev.QuietEnd) -> None:
-        heal, operator = self.state.faults.heal, end.operator and read(Operator, end.operator)
-        if heal is None or (end.time_us < heal.time_us + heal.quiet_us and not self.state.timeline.all(ev.Recovered)):
+        """Each rule about the final state is one check. A rule about a service has one for each of its keys."""
+        heal = self.state.faults.heal
+        if heal is None or not self._has_had_time(heal, end):
             return
-        if operator and not self._is_at_rest(operator, heal):
+        if not self._is_at_rest(heal, end):
+            self._skip_unfinished_migration(read(Operator, end.operator or {}))
             return
-        self._is_checked = True
         self._survivors = survivors = Survivors(self.header, self.state)
         for broker, event in survivors.unregistered.items():
             message = f"Broker {broker} was unregistered at {seconds(event.time_us)}, as a client had requested"
@@ -146,7 +155,7 @@ class Liveness(RecoveryChecker):
         self._nodes = {node: read(Server, end.nodes[str(node)]) for node in survivors.among(map(int, end.nodes))}
         # Brokers may have been added since the header was written.
         added = [node for node, state in sorted(self._nodes.items()) if "broker" in state.roles]
-        survivors.brokers = survivors.among(dict.fromkeys((*(self.header.get("brokers") or ()), *added)))
+        survivors.brokers = survivors.among(dict.fromkeys((*self.header.brokers, *added)))
         if self._is_majority_lost(end):
             for rule in self.rules[1:]:
                 self.skip(rule, causes.MAJORITY_LOST)
@@ -154,26 +163,38 @@ class Liveness(RecoveryChecker):
             self._check_quorum()
             self._check_metadata(end)
             self._check_brokers()
+            self.compared(ISR)
+            if self.header.mode != ZK:
+                self.compared(REASSIGNED)
+                self.compared(STRAY)
             for name, partition in sorted(self.state.metadata.partitions.items()):
                 self._check_isr(name, partition)
             self._check_strays()
             self._check_operations(end)
 
-    def _is_at_rest(self, operator: Operator, heal: ev.Heal) -> bool:
+    def _has_had_time(self, heal: ev.Heal, end: ev.QuietEnd) -> bool:
+        return end.time_us >= heal.time_us + heal.quiet_us or bool(self.state.timeline.all(ev.Recovered))
+
+    def _is_at_rest(self, heal: ev.Heal, end: ev.QuietEnd) -> bool:
         """Whether this side of a migration decides at the end, and the operator has stopped restarting its nodes."""
-        timeline, is_zookeeper = self.state.timeline, self.header.get("mode") == ZK
+        if not end.operator:
+            return True
+        operator, timeline, is_zookeeper = read(Operator, end.operator), self.state.timeline, self.header.mode == ZK
         if operator.next is None:
             return operator.rolls_back == is_zookeeper
         # The last restart must leave most of the recovery period.
         is_late = any(step.time_us > heal.time_us + heal.quiet_us // 4 for step in timeline.all(ev.MigrationStep))
         if is_zookeeper and operator.next == AWAIT and not is_late:
-            quorum = self.header["controllers"]
-            if not any(claim.node in quorum for claim in timeline.all(ev.ControllerClaimed)):
-                return True
-        # Without a failed node, an unfinished step breaks a rule of the migration.
-        for rule in self.rules if self.state.faults.failed and operator.rolls_back == is_zookeeper else ():
-            self.skip(rule, causes.NODE_MISSING)
+            quorum = self.header.controllers
+            return not any(claim.node in quorum for claim in timeline.all(ev.ControllerClaimed))
         return False
+
+    def _skip_unfinished_migration(self, operator: Operator) -> None:
+        """Without a failed node, an unfinished step breaks a rule of the migration instead."""
+        is_zookeeper = self.header.mode == ZK
+        if self.state.faults.failed and operator.rolls_back == is_zookeeper:
+            for rule in self.rules:
+                self.skip(rule, causes.NODE_MISSING)
 
     def _state_of(self, node: int) -> Server:
         return self._nodes.get(node) or Server()
@@ -195,10 +216,12 @@ class Liveness(RecoveryChecker):
             return False
         loss = f"Only {left} of the voters {voters} are left. That is not a majority" if left else "No voter is left"
         message = f"{loss}, so the quorum can never elect a leader or change its voters"
+        self.compared(LEADER_ELECTED)
         self.report(LEADER_ELECTED, message, end, cause=Cause(causes.MAJORITY_LOST))
         return True
 
     def _check_quorum(self) -> None:
+        self.compared(LEADER_ELECTED)
         voters = self._present_voters()
         if not voters:
             return
@@ -218,11 +241,14 @@ class Liveness(RecoveryChecker):
             what = f"{leads}, but is not among the voters {voters}. It was removed, and should have resigned"
             self.report_unrecovered(LEADER_ELECTED, what, node=leader)
         claim = None if leader is None else self.state.timeline.node(leader).now.claim
+        if leader is not None:
+            self.compared(CONTROLLER)
         if leader is not None and (claim is None or claim.controller_epoch != epoch):
             what = f"{leads}, but its controller is not active in that epoch, so the cluster has no controller"
             self.report_unrecovered(CONTROLLER, what, node=leader)
 
     def _check_metadata(self, end: Event) -> None:
+        self.compared(METADATA)
         old = bisect_right(self._images, end.time_us - GRACE_US, key=lambda image: image.time_us)
         required = self._images[old - 1].end_offset if old else 0
         for node, state in sorted(self._nodes.items()):
@@ -241,6 +267,7 @@ class Liveness(RecoveryChecker):
     # --- brokers and partitions -------------------------------------------------------------------------------------
 
     def _check_brokers(self) -> None:
+        self.compared(self.BROKER_RULE)
         for broker in self._survivors.brokers:
             state, registered = self._state_of(broker).broker, self.state.metadata.brokers.get(broker)
             if state is None:
@@ -294,29 +321,34 @@ class Liveness(RecoveryChecker):
     def _check_operations(self, end: Event) -> None:
         metadata, survivors = self.state.metadata, self._survivors
         names = {key_of(name): name for name in metadata.partitions}
+        for operation in self._operations.answered():
+            self.compared(SERVICES[operation].rule)
         for operation, key, attempts in self._operations.unanswered():
             rule, about, words = SERVICES[operation]
             place = key if about == "partition" else metadata.home(OFFSETS_TOPIC, key) if about == "group" else ""
             load = self.state.timeline.last(end.index, ev.CoordinatorLoaded, key=place)
             attempts.ignore_loading(load.time_us if load else -1)
             failed, hanging = attempts.count_failures(
-                metadata.created_us.get(names.get(place, ""), 0), end.time_us - self.header.get("api_timeout_us", 0)
+                metadata.created_us.get(names.get(place, ""), 0), end.time_us - self.header.api_timeout_us
             )
             if (about == "partition" and key not in names) or self._is_impossible(attempts):
                 continue
             if not failed + hanging:
                 self.skip(rule, causes.NOT_OBSERVED)
                 continue
+            self.compared(rule)
             last = "is still open" if hanging else f"ended with {attempts.error}"
             what = f"no {words} {key} has succeeded in {count(failed + hanging, 'attempt')}. The last one {last}"
             waits = waits_for_failed_node(self.state, survivors, operation, key, attempts, failed + hanging)
             cause = first_expected([waits, survivors.unavailable(place)])
             cause = cause if cause.reason else blocked_by_transaction(self.state, survivors, rule, [place])
             self.report_unrecovered(rule, what, attempts.event, key=key, cause=cause)
+        self.compared(CONSUMED, self._operations.count_consumed())
         for key, written, polls in self._operations.unconsumed():
             if key in names and polls is None:
                 self.skip(CONSUMED, causes.NOT_OBSERVED)
             elif key in names:
+                self.compared(CONSUMED)
                 what = (
                     f"none of {polls} polls has returned a record of {key} since a write to it was acknowledged at "
                     f"{seconds(written.time_us)}"

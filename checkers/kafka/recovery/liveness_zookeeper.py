@@ -12,8 +12,7 @@ each partition.
 unregistered when that session expires.
 """
 
-from typing import Any
-
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, ZK
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import timed_rule
@@ -28,6 +27,7 @@ from fencepost.checkers.kafka.recovery.liveness import (
 )
 from fencepost.checkers.state.metadata_view import key_of
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ControllerClaimed
 
 REGISTERED = timed_rule(
@@ -42,15 +42,17 @@ _ESTABLISHED = ("leading", "following")
 
 class ZkLiveness(Liveness):
     rules = tuple(REGISTERED if rule is UNFENCED else rule for rule in Liveness.rules)
+    claim = ClaimKind.RECOVERY
     views = (View.ZOOKEEPER,)
     BROKER_RULE, NOT_ACCEPTED = REGISTERED, "runs but is not in /brokers/ids"
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return header.get("mode") == ZK
+    def is_wanted(cls, header: Header) -> bool:
+        return header.mode == ZK
 
     def _check_quorum(self) -> None:
-        servers = self._survivors.among(self.header.get("zookeepers") or ())
+        self.compared(LEADER_ELECTED)
+        servers = self._survivors.among(self.header.zookeepers)
         peers = {server: peer for server in servers if (peer := self._state_of(server).zookeeper)}
         leaders = [server for server, peer in peers.items() if peer.state == "leading"]
         epoch = peers[leaders[0]].current_epoch if len(leaders) == 1 else None
@@ -68,11 +70,13 @@ class ZkLiveness(Liveness):
         newest = max((claim.controller_epoch for claim in self.state.timeline.all(ControllerClaimed)), default=-1)
         controllers = {broker: self._state_of(broker).controller for broker in self._survivors.brokers}
         active = {broker: one.controller_epoch for broker, one in controllers.items() if one and one.active}
+        self.compared(CONTROLLER)
         if list(active.values()) != [newest]:
             what = f"the active controllers are the brokers {sorted(active)}, in the epochs {sorted(active.values())}"
             self.report_unrecovered(CONTROLLER, f"{what}. There must be exactly one, in epoch {newest}")
 
     def _check_metadata(self, end: Event) -> None:
+        self.compared(METADATA)
         for broker in self._survivors.brokers:
             state = self._state_of(broker).broker
             if state is None or state.cache is None:

@@ -15,8 +15,9 @@ leader.imbalance.check.interval.seconds is 5. By 10 s a healthy controller must 
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
@@ -26,6 +27,7 @@ from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionMetadata,
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE
+from fencepost.histories.header import Header
 
 LAGGING = timed_rule(
     "LaggingFollowerRemoved", "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`."
@@ -51,19 +53,21 @@ class LaggingFollowers(DeadlineChecker):
     """A follower lags if the high watermark stands still although the ISR is large enough."""
 
     name = "lagging-followers"
+    claim = ClaimKind.RECOVERY
     rules = (LAGGING,)
+    due = MappingProxyType({LAGGING: ev.LogAppend})
     needs = frozenset({"log-append", "isr-proposed"})
     frequent = frozenset({"log-append", "high-watermark"})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         return has_known_timing(header)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._shrink = Deadline(
             LAGGING,
-            header["timing"]["replica_lag_time_max_us"] * 3 // 2 + _MARGIN_US,
+            header.timing["replica_lag_time_max_us"] * 3 // 2 + _MARGIN_US,
             "Broker {node} should have proposed to shrink the ISR of {key}",
             "Its high watermark has stood below the log's end",
             self._shrink_needs,
@@ -133,19 +137,20 @@ class PreferredLeaders(DeadlineChecker):
     """Looks at the partitions only when the metadata has changed."""
 
     name = "preferred-leaders"
+    claim = ClaimKind.RECOVERY
     rules = (PREFERRED,)
     needs = frozenset({"controller-claimed"})
     frequent = frozenset({"metadata-applied"})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        is_on = str((header.get("properties") or {}).get("auto.leader.rebalance.enable", "true")).lower() == "true"
+    def is_wanted(cls, header: Header) -> bool:
+        is_on = str(header.properties.get("auto.leader.rebalance.enable", "true")).lower() == "true"
         return is_on and has_known_timing(header)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        timing = header["timing"]
-        self._zookeepers: tuple[int, ...] = tuple(header.get("zookeepers") or ())
+        timing = header.timing
+        self._zookeepers: tuple[int, ...] = tuple(header.zookeepers)
         within_us = timing["leader_imbalance_check_interval_us"] + _MARGIN_US
         if self._zookeepers:
             # The controller learns of an ISR change from a notification, which the leader may hold back.
@@ -157,7 +162,7 @@ class PreferredLeaders(DeadlineChecker):
             "That broker has been in sync",
             self._election_needs,
         )
-        self._percentage = int((header.get("properties") or {}).get("leader.imbalance.per.broker.percentage", 10))
+        self._percentage = int(header.properties.get("leader.imbalance.per.broker.percentage", 10))
         #: Whether it is the quorum's -> the claim of the active controller. A migration has one on each side.
         self._claims: dict[bool, ev.ControllerClaimed] = {}
         #: The partitions whose preferred replica is in the ISR, but does not lead.
@@ -168,8 +173,8 @@ class PreferredLeaders(DeadlineChecker):
     @handles()
     def _on_claim(self, event: ev.ControllerClaimed | ev.ControllerRenounced | ev.NodeStopped) -> None:
         if isinstance(event, ev.ControllerClaimed):
-            is_migration = self.header.get("mode") == MIGRATION
-            self._claims[event.node in self.header["controllers"] if is_migration else self._quorum_decides] = event
+            is_migration = self.header.mode == MIGRATION
+            self._claims[event.node in self.header.controllers if is_migration else self._quorum_decides] = event
         else:
             self._claims = {side: claim for side, claim in self._claims.items() if claim.node != event.node}
 
@@ -222,7 +227,7 @@ class PreferredLeaders(DeadlineChecker):
             servers = (*self._zookeepers, *(self.state.voters.known if self._quorum_decides else ()))
             nodes = (*servers, claim.node, clock.node, self._displaced[clock.key].leader)
             since = max(claim, self.state.timeline.last(NOW, ev.MigrationStep, ev.MigrationState) or claim)
-            yield Needs(nodes, settle_us=self.header["recovery_us"]["connections"], not_before_us=since.time_us)
+            yield Needs(nodes, settle_us=self.header.recovery_us["connections"], not_before_us=since.time_us)
 
 
 def _is_moving(state: PartitionMetadata) -> bool:

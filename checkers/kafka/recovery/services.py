@@ -228,6 +228,14 @@ class LateOperations(Consumer):
             if poll.partitions is not None or not is_held_back:
                 self._polled[key][client] += 1
 
+    def answered(self) -> list[str]:
+        """Return the operation of each (operation, key) where an attempt succeeded."""
+        return [operation for (operation, _), attempts in self._attempts.items() if attempts.answered]
+
+    def count_consumed(self) -> int:
+        """Count the partitions that had a late write, and from which a late poll returned records."""
+        return len(self._consumed.intersection(self._written))
+
     def unanswered(self) -> Iterator[tuple[str, str, Attempts]]:
         """Yield (operation, key, attempts) where no attempt succeeded."""
         for (operation, key), attempts in sorted(self._attempts.items()):

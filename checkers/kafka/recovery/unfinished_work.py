@@ -11,9 +11,10 @@ unavailable without that node.
 """
 
 from collections.abc import Iterable, Sequence
-from typing import Any, NamedTuple
+from types import MappingProxyType
+from typing import NamedTuple
 
-from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
@@ -25,6 +26,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 
 REASSIGNMENT = Rule("ReassignmentTakesEffect", "An acknowledged reassignment is committed.", "KIP-455")
 RESIGNS = timed_rule("CoordinatorResigns", "A broker unloads the groups of a partition that it no longer leads.")
@@ -52,10 +54,13 @@ class UnfinishedWork(RecoveryChecker):
     """Follows the reassignments, and looks up everything else in the timeline at the end."""
 
     name = "unfinished-work"
+    claim = ClaimKind.RECOVERY
     rules = (REASSIGNMENT, RESIGNS, REBALANCE, ANSWERED)
+    other_claims = MappingProxyType({REASSIGNMENT: ClaimKind.METADATA_CONSISTENCY})
+    due = MappingProxyType({RESIGNS: ev.CoordinatorLoaded, ANSWERED: ev.RequestUnanswered})
     needs = frozenset({"metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: process -> its open reassignment
         self._open: dict[int, _Reassignment] = {}
@@ -73,9 +78,9 @@ class UnfinishedWork(RecoveryChecker):
             self._check_coordinators(event)
             self._check_rebalances(event, heal)
 
-    def finish(self) -> Result:
-        faults = self.state.faults
-        return super().finish() if faults.heal and faults.end else self.not_applicable()
+    @property
+    def is_applicable(self) -> bool:
+        return self.state.faults.heal is not None and self.state.faults.end is not None and super().is_applicable
 
     @handles()
     def _on_reassign(self, event: ev.Reassign) -> None:
@@ -91,13 +96,17 @@ class UnfinishedWork(RecoveryChecker):
             targets = _targets((one.partition, one.after) for one in changes.partitions if one.after is not None)
             for request in (*self._open.values(), *(request for request, _ in self._acknowledged)):
                 request.targets.update(targets)
-            self._acknowledged = [one for one in self._acknowledged if not one[0].is_committed(one[1])]
+            pending = [one for one in self._acknowledged if not one[0].is_committed(one[1])]
+            self.compared(REASSIGNMENT, len(self._acknowledged) - len(pending))
+            self._acknowledged = pending
 
     def _check_answer(self, event: ev.RequestUnanswered, heal: ev.Heal) -> None:
         """A request that timed out before the heal has had the whole recovery period to complete or fail."""
         if event.node in heal.outside:
             self.skip(ANSWERED, NODE_MISSING)
-        elif event.timed_out_us <= heal.time_us:
+            return
+        self.compared(ANSWERED)
+        if event.timed_out_us <= heal.time_us:
             message = (
                 f"Node {event.node} received a {event.request} from node {event.from_}, which gave up at "
                 f"{seconds(event.timed_out_us)}. The process has run ever since, but never responded"
@@ -106,7 +115,10 @@ class UnfinishedWork(RecoveryChecker):
 
     def _check_reassignments(self, end: Event) -> None:
         for request, response in self._acknowledged:
-            if response.time_us <= end.time_us - _GRACE_US and not request.is_committed(response):
+            if request.is_committed(response):
+                self.compared(REASSIGNMENT)
+            elif response.time_us <= end.time_us - _GRACE_US:
+                self.compared(REASSIGNMENT)
                 what = (
                     f"the committed metadata has never had the replicas {request.replicas} for {response.key}, "
                     f"although that reassignment was acknowledged at {seconds(response.time_us)}"
@@ -118,6 +130,7 @@ class UnfinishedWork(RecoveryChecker):
         timeline = self.state.timeline
         for load in {(one.node, one.key): one for one in timeline.all(ev.CoordinatorLoaded)}.values():
             node, key = load.node, load.key
+            self.compared(RESIGNS)
             if timeline.following(load, ev.CoordinatorUnloaded, key=key) or timeline.following(load, ev.NodeStopped):
                 continue
             start = timeline.last(end.index, ev.LeaderStart, node=node, key=key)
@@ -140,10 +153,11 @@ class UnfinishedWork(RecoveryChecker):
             is_assigned = any(timeline.later(heal.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group))
             is_late = due[-1].time_us >= (self.state.faults.late_us or 0)
             if len(due) < _FRUITLESS_GENERATIONS or not is_late or is_assigned:
-                continue
-            if sum(not self._is_leader_gone(one) for one in due) < _FRUITLESS_GENERATIONS:
+                self.compared(REBALANCE)
+            elif sum(not self._is_leader_gone(one) for one in due) < _FRUITLESS_GENERATIONS:
                 self.skip(REBALANCE, BUSY_APPLICATION)
             else:
+                self.compared(REBALANCE)
                 what = f"group {group} has completed {len(due)} joins since the faults, but never got an assignment"
                 first, last, cause = due[0], due[-1], self._cause(None, self.state.metadata.home(OFFSETS_TOPIC, group))
                 self.report_unrecovered(

@@ -15,8 +15,9 @@ returns 7. The coordinator dies, and the next one returns 5.
 elected, it treats the next three records as committed as soon as it writes them.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
@@ -25,6 +26,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL, KAFKA
 
 ANSWERED = Rule(
@@ -49,10 +51,12 @@ class Commitment(BaseChecker):
     """Takes constant time per event."""
 
     name = "commitment"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (ANSWERED, READ, FETCHED, WITHIN)
+    due = MappingProxyType({WITHIN: ev.LeaderStart, READ: ev.FinalRead})
     needs = frozenset({"log-opened", "leader-start", "high-watermark", "log-append", "log-truncate"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (broker, topic-partition, topic id) -> its log end offset; and -> its high watermark
         self._ends: dict[tuple[int | None, str, str], int] = {}
@@ -78,6 +82,7 @@ class Commitment(BaseChecker):
         if high_watermark > self._highest.get(key, 0):
             self._highest[key] = high_watermark
         end_offset = self._ends.get(replica)
+        self.compared(WITHIN)
         if end_offset is not None and high_watermark > end_offset:
             self.report(
                 WITHIN,
@@ -91,6 +96,7 @@ class Commitment(BaseChecker):
         high_watermark = self._high_watermarks.get((event.node, event.key, event.topic_id))
         if event.error is not None or event.acks != ACKS_ALL or high_watermark is None:
             return
+        self.compared(ANSWERED)
         if event.end_offset > high_watermark:
             self.report(
                 ANSWERED,
@@ -102,6 +108,7 @@ class Commitment(BaseChecker):
     @handles(OK)
     def _check_offset_commit(self, event: ev.OffsetWrite) -> None:
         key = event.partition
+        self.compared(ANSWERED)
         if key is not None and event.record_offset >= self._highest.get(key, 0):
             what = "An offset commit" if event.f == "commit-offsets" else f"A {event.f}"
             self.report(
@@ -115,6 +122,7 @@ class Commitment(BaseChecker):
     @handles(OK)
     def _check_read(self, event: ev.Poll | ev.FinalRead | ev.Txn) -> None:
         for key, records in (each for poll in polls_of(event) for each in poll.items()):
+            self.compared(READ)
             last = records[-1][0] if records else -1
             if last >= self._highest.get(key, 0):
                 self.report(
@@ -136,6 +144,7 @@ class Commitment(BaseChecker):
     def _check_offset_fetch(self, event: ev.OffsetFetch) -> None:
         for partition, offset in event.offsets_in(KAFKA).items():
             record_offset, key, accepted = self._commits.get((event.key, partition, offset), (-1, "", 0))
+            self.compared(FETCHED)
             if record_offset >= self._highest.get(key, 0):
                 self.report(
                     FETCHED,

@@ -19,8 +19,9 @@ removal of a later topic of a requested name is counted as not checked.
 """
 
 from collections.abc import Iterable
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_RECORDS, MIGRATION, WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -29,8 +30,10 @@ from fencepost.checkers.state.ledger import Ledger, RecordLoss
 from fencepost.checkers.state.metadata_view import Removal
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import MetadataApplied, MigrationStep
 
 COMPLETENESS = Rule(
@@ -58,12 +61,14 @@ class CommittedRecords(BaseChecker):
     """Reports the losses that the ledger has found, and checks the final state."""
 
     name = "committed-records"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (COMPLETENESS, NOWHERE, LASTS)
+    due = MappingProxyType({COMPLETENESS: ev.LeaderStart})
     is_local = True
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
     consumes = Ledger.consumes
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._last: Event | None = None
 
@@ -80,6 +85,8 @@ class CommittedRecords(BaseChecker):
             for loss in self.state.ledger.drain():
                 self._report(loss)
             for partition in self.state.ledger.partitions.values():
+                self.compared(COMPLETENESS, len(partition.starts))
+                self.compared(NOWHERE, len(partition.starts))
                 self._check_removal(partition, self._last)
         return super().finish()
 
@@ -103,16 +110,17 @@ class CommittedRecords(BaseChecker):
             )
 
     def _check_removal(self, partition: PartitionLedger, event: Event) -> None:
-        removal, mode = self.state.metadata.removed.get(partition.topic_id), self.header.get("mode")
+        removal, mode = self.state.metadata.removed.get(partition.topic_id), self.header.mode
         if removal is None or mode == ZK or not self.is_new(partition.topic_id):
             return
+        self.compared(LASTS)
         created, requests = self.state.metadata.created.get(partition.topic_id, 0), self.state.requests
         if requests.deletion(partition.topic, partition.topic_id, created, removal) or self._is_left_behind(removal):
             return
         steps = self.state.timeline.earlier(created, MigrationStep)
         is_by_name = mode == MIGRATION and not any(step.step == "finalise-controller" for step in steps)
         if is_by_name and any(request.invoked < removal.event for request in requests.deletions(partition.topic)):
-            self.skip(LASTS, DELETED_TOPIC)
+            self.withdraw(LASTS, DELETED_TOPIC)
         else:
             self.report(
                 LASTS,

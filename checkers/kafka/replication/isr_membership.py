@@ -22,8 +22,9 @@ then overwrites that state, because the znode's version was not compared.
 leaves its ISRs some time after its registration is gone, and the broker epochs of ISR members are not checked.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -34,6 +35,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 ONE_LEADER = Rule(
     "AtMostOneLeaderPerLeaderEpoch",
@@ -92,13 +94,15 @@ class IsrMembership(BaseChecker):
     """Checks at each ISR change. A broker's change rechecks only the partitions that have it in their ISR."""
 
     name = "isr-membership"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (ONE_LEADER, LEADER_IN_ISR, IN_SYNC, NEVER_EMPTY, FENCED, UNCLEAN, SUPERSET, COMPARED)
+    due = MappingProxyType({ONE_LEADER: ev.LeaderStart})
     is_local = True
     needs = frozenset({"metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        if header.get("mode") == ZK:
+        if header.mode == ZK:
             self.notes.append(f"{FENCED.name} and {UNCLEAN.name} were not checked: they apply only to KRaft mode")
         self._leaders: dict[tuple[str, int], ev.LeaderStart] = {}
         #: (partition, leader epoch, partition epoch before the change) -> the proposals
@@ -125,6 +129,7 @@ class IsrMembership(BaseChecker):
     def _one_leader(self, partition: PartitionLedger, event: ev.LeaderStart) -> None:
         epoch = event.leader_epoch
         first = self._leaders.setdefault((partition.name, epoch), event)
+        self.compared(ONE_LEADER)
         if first.node != event.node:
             self.report(
                 ONE_LEADER,
@@ -144,6 +149,7 @@ class IsrMembership(BaseChecker):
                 continue
             if leader.partition_epoch is None or leader.partition_epoch > state.partition_epoch:
                 continue
+            self.compared(SUPERSET)
             uncounted = [node for node in state.isr if node not in leader.maximal]
             if uncounted and self.is_new(SUPERSET, partition.name, leader.node, state.partition_epoch):
                 self.report(
@@ -179,12 +185,13 @@ class IsrMembership(BaseChecker):
         )
         required = max(leader.high_watermark, began)
         for node in event.isr:
+            self.compared(IN_SYNC)
             log = partition.replica(node)
             reached = max([log.end, *(fault.end for fault in log.outstanding)])
             if node in leader.isr or node == leader.node or reached >= required or log.deleted:
                 continue
             if partition.fork_at(reached) is not None:
-                self.skip(IN_SYNC, LOST_WITH_LOG)
+                self.withdraw(IN_SYNC, LOST_WITH_LOG)
             elif self.is_new(IN_SYNC, partition.name, node, event.index):
                 self.report(
                     IN_SYNC,
@@ -229,6 +236,7 @@ class IsrMembership(BaseChecker):
         before, after = change.before, change.after
         if before is None or after is None or after.leader_epoch != before.leader_epoch or after.isr == before.isr:
             return
+        self.compared(COMPARED)
         proposals = self._proposals.get((change.partition, before.leader_epoch, before.partition_epoch), ())
         if not any(sorted(proposal.isr) == sorted(after.isr) for proposal in proposals):
             key = change.partition.partition("/")[0]
@@ -242,6 +250,7 @@ class IsrMembership(BaseChecker):
             )
 
     def _leader_in_isr(self, name: str, event: Event) -> None:
+        self.compared(LEADER_IN_ISR)
         state = self.state.metadata.partitions.get(name)
         if state is None or state.leader < 0 or state.leader in state.isr:
             return
@@ -260,6 +269,7 @@ class IsrMembership(BaseChecker):
     def _empty(self, change: PartitionChange, event: Event) -> None:
         before, after = change.before, change.after
         key = change.partition.partition("/")[0]
+        self.compared(NEVER_EMPTY)
         if after is None or after.isr or (before is not None and not before.isr):
             return
         if not self.state.metadata.is_on(key.rpartition("-")[0], "eligible.leader.replicas.enable"):
@@ -279,6 +289,7 @@ class IsrMembership(BaseChecker):
         kept = 0 if view.is_on(topic, "eligible.leader.replicas.enable") else 1
         if state is None or len(state.isr) <= kept:
             return
+        self.compared(FENCED)
         for node in state.isr:
             broker = view.brokers.get(node)
             if not view.was_registered(node) or (broker is not None and broker.eligible):
@@ -301,6 +312,7 @@ class IsrMembership(BaseChecker):
         state = self.state.metadata.partitions.get(partition.name)
         if state is None or self.state.ledger.is_unsettled(partition):
             return
+        self.compared(UNCLEAN)
         for node in state.isr:
             log = partition.replica(node)
             for fault in log.outstanding:

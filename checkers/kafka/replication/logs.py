@@ -28,8 +28,9 @@ The logs are compared when a high watermark or an ISR changes, when a leader sta
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -40,6 +41,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 WEAK = Rule(
     "WeakIsr",
@@ -92,11 +94,13 @@ class Replication(BaseChecker):
     """Two logs are compared in constant time, so the cost of an event grows with the number of replicas."""
 
     name = "replication"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (WEAK, STRONG, CANDIDATES, MATCHING, MONOTONIC)
+    due = MappingProxyType({WEAK: ev.LeaderStart})
     is_local = True
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._high_watermarks: dict[tuple[str, int], _LastHighWatermark] = {}
 
@@ -112,6 +116,7 @@ class Replication(BaseChecker):
             self._check_leader(partition, leader, event)
             for member in leader.maximal:
                 if member not in leader.isr:
+                    self.compared(WEAK)
                     self._check_member(WEAK, partition, leader, member, event, pending=True)
             self._check_candidates(partition, event)
 
@@ -149,6 +154,7 @@ class Replication(BaseChecker):
         self._high_watermarks.pop((partition.name, event.node), None)
         for leader in partition.leaders.values():
             if leader.running and leader.node != event.node:
+                self.compared(WEAK)
                 self._check_member(WEAK, partition, leader, event.node, event)
         self._check_strong(partition, event)
         self._check_candidates(partition, event)
@@ -183,6 +189,7 @@ class Replication(BaseChecker):
             phase = _MONOTONIC if leads else _STARTED
             self._high_watermarks[key] = _LastHighWatermark(epoch, value, event.index, phase)
             return
+        self.compared(MONOTONIC)
         if last.phase == _MONOTONIC and value < last.value:
             fork = partition.fork_at(last.value - 1)
             role = "the leader" if leads else "a follower"
@@ -203,6 +210,7 @@ class Replication(BaseChecker):
     def _matching(self, partition: PartitionLedger, log: ReplicaLog, event: Event) -> None:
         if log.high_watermark is None:
             return
+        self.compared(MATCHING, len(partition.replicas) - 1)
         for other in partition.replicas.values():
             if other is log or other.high_watermark is None or other.agrees_with(log):
                 continue
@@ -212,7 +220,7 @@ class Replication(BaseChecker):
             offset, cause = _difference(partition, log, other, end)
             mine, theirs = log.entries[offset], other.entries[offset]
             if cause is NO_CAUSE and any(self._keeps_lost(partition, one, offset, event) for one in (log, other)):
-                self.skip(MATCHING, LOST_WITH_LOG)
+                self.withdraw(MATCHING, LOST_WITH_LOG)
                 continue
             if self.is_new(MATCHING, partition, cause.reason or (log.node, other.node, mine.epoch)):
                 self.report(
@@ -229,6 +237,7 @@ class Replication(BaseChecker):
     # --- in-sync replicas -----------------------------------------------------------------------------------------
 
     def _check_leader(self, partition: PartitionLedger, leader: LeaderView, event: Event) -> None:
+        self.compared(WEAK, len(leader.isr))
         for member in _behind(partition, leader, leader.isr):
             self._check_member(WEAK, partition, leader, member, event)
         self._check_strong(partition, event)
@@ -243,6 +252,7 @@ class Replication(BaseChecker):
                 continue
             if leader.partition_epoch is None or leader.partition_epoch > state.partition_epoch:
                 continue
+            self.compared(STRONG, len(state.isr))
             for member in _behind(partition, leader, state.isr):
                 self._check_member(STRONG, partition, leader, member, event)
 
@@ -263,10 +273,10 @@ class Replication(BaseChecker):
         if end <= 0 or theirs.holds(ours.entries[end - 1]) or not theirs.hosted:
             return
         if self.state.ledger.is_exempt(partition, theirs):
-            self.skip(rule, DELETED_TOPIC)
+            self.withdraw(rule, DELETED_TOPIC)
             return
         if (theirs.deleted and self._is_replaced(partition, leader)) or self._is_exempt(rule, leader, theirs):
-            self.skip(rule, NOT_YET_DUE)
+            self.withdraw(rule, NOT_YET_DUE)
             return
         offset, cause = _difference(partition, ours, theirs, end)
         # A truncated log ends at its last batch, which is before the records that the member had compacted away.
@@ -277,7 +287,7 @@ class Replication(BaseChecker):
         entry = ours.entries[offset]
         held = theirs.entries[offset] if offset < theirs.end else None
         if cause is NO_CAUSE and not self.state.ledger.is_required(partition, entry, event):
-            self.skip(rule, LOST_WITH_LOG)
+            self.withdraw(rule, LOST_WITH_LOG)
             return
         if not self.is_new(rule, partition, cause.reason or (leader.node, member, leader.epoch)):
             return
@@ -313,6 +323,7 @@ class Replication(BaseChecker):
         if state is None or not (partition.committed or partition.acknowledged_only):
             return
         members: Sequence[int] = state.isr + state.eligible_leader_replicas
+        self.compared(CANDIDATES, len(members))
         if not partition.acknowledged_only and not (members := partition.without(partition.committed[-1], members)):
             return
         incomplete = [node for node in members if self._lacks(partition, node)]
@@ -327,7 +338,7 @@ class Replication(BaseChecker):
                 and self.state.ledger.is_required(partition, entry, event)
             ]
             if not missing:
-                self.skip(CANDIDATES, LOST_WITH_LOG)
+                self.withdraw(CANDIDATES, LOST_WITH_LOG)
             elif self.is_new(CANDIDATES, partition, node, -1, missing[0].offset):
                 self._report_candidate(partition, node, missing, event)
 
@@ -351,11 +362,11 @@ class Replication(BaseChecker):
         if not log.hosted or not partition.missing(log):
             return False
         if log.is_exempt_in_committed_isr():
-            self.skip(CANDIDATES, NOT_YET_DUE)
+            self.withdraw(CANDIDATES, NOT_YET_DUE)
             return False
         is_being_deleted = self.state.ledger.is_exempt(partition, log)
         if is_being_deleted:
-            self.skip(CANDIDATES, DELETED_TOPIC)
+            self.withdraw(CANDIDATES, DELETED_TOPIC)
         return not is_being_deleted
 
     def _keeps_lost(self, partition: PartitionLedger, log: ReplicaLog, offset: int, event: Event) -> bool:

@@ -11,8 +11,9 @@ the configured value, but at most the number of replicas that the leader can kno
 topic's lowest value counts, because a broker may not know the latest one.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -21,6 +22,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL
 
 ACKS = Rule(
@@ -45,10 +47,12 @@ class MinIsr(BaseChecker):
     """Takes constant time per event. Reports a leader once for each ISR that was too small."""
 
     name = "min-isr"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (ACKS, HIGH_WATERMARK)
+    due = MappingProxyType({ACKS: ev.ProduceAnswered, HIGH_WATERMARK: ev.HighWatermark})
     needs = frozenset({"leader-start", "isr-changed", "high-watermark", "metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: The records that clients sent with acks=all.
         self._sent: set[str] = set()
@@ -67,11 +71,13 @@ class MinIsr(BaseChecker):
 
     @handles()
     def _on_answered(self, event: ev.ProduceAnswered) -> None:
+        self.compared(ACKS)
         if event.error is None and event.acks == ACKS_ALL and event.records and self._is_too_small(event):
             self._report(ACKS, f"acknowledged {event.records[0]} at offset {event.base_offset}", event)
 
     @handles()
     def _on_high_watermark(self, event: ev.HighWatermark) -> None:
+        self.compared(HIGH_WATERMARK)
         if event.role == "leader" and self._is_too_small(event):
             self._report(HIGH_WATERMARK, f"moved the high watermark to {event.high_watermark}", event)
 

@@ -4,6 +4,7 @@
 while the ISR is [1]. No other rule notices the missing copies, unless a fault hits just then.
 """
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories.durations import seconds
@@ -18,6 +19,7 @@ class Reassignments(BaseChecker):
     """Checks each committed change of a partition's replicas."""
 
     name = "reassignments"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (KEEPS_COPIES,)
     needs = consumes = frozenset({"metadata-applied"})
 
@@ -27,6 +29,7 @@ class Reassignments(BaseChecker):
             before, after = change.before, change.after
             if before is None or after is None or before.replicas == after.replicas:
                 continue
+            self.compared(KEEPS_COPIES)
             original = {*before.replicas}.difference(before.adding)
             removed = original.difference(after.replicas)
             lagging = {*after.replicas}.difference(original, before.isr, after.isr)

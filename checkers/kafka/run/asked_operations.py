@@ -8,15 +8,14 @@ In the header, `asked_operations` says what the user's operations are meant to d
 """
 
 from collections import Counter
-from typing import Any
 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, PURPOSES, SEND
 
-#: Every gap of this module ends with these words.
-OPT_OUT = 'if that is intended, give these operations "asked": false'
+_OPT_OUT = 'if that is intended, give these operations "asked": false'
 _GAPS = {
     PRODUCE: "no produce of the workload succeeded, so no record could be lost",
     SEND: "no transaction of the workload wrote a record, so none could be lost or exposed",
@@ -31,10 +30,10 @@ _NOTES = {
 class AskedOperations:
     """Give it every event of a client, and set `is_healed` at the heal."""
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self.asked: list[str] = header.get("asked_operations", [])
+    def __init__(self, header: Header) -> None:
+        self.asked = header.asked_operations
         self.is_healed = False
-        self._added: dict[str, int] = header.get("service_operations", {})
+        self._added = header.service_operations
         #: The processes whose open operation began before the heal, and so is not an added one.
         self._early: set[int | None] = set()
         self._served_early: set[str] = set()
@@ -81,7 +80,9 @@ class AskedOperations:
 
     def gaps(self) -> list[str]:
         """Return why the workload tested nothing, a sentence each."""
-        return [f"{gap}{self._why(purpose)}; {OPT_OUT}" for purpose, gap in _GAPS.items() if self._is_untested(purpose)]
+        return [
+            f"{gap}{self._why(purpose)}; {_OPT_OUT}" for purpose, gap in _GAPS.items() if self._is_untested(purpose)
+        ]
 
     def notes(self) -> list[str]:
         """Return which parts of the workload tested nothing."""

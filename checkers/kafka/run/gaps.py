@@ -9,13 +9,12 @@ Example: two of three controllers restart with empty disks and elect one of them
 leader's log lacks metadata that it knows to be committed. The topics that are gone are an expected loss.
 """
 
-from typing import Any
-
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 
 class RunGaps(BaseChecker):
@@ -27,18 +26,18 @@ class RunGaps(BaseChecker):
     consumes: frozenset[str] = frozenset()
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return bool(header.get("gaps"))
+    def is_wanted(cls, header: Header) -> bool:
+        return bool(header.gaps)
 
     def finish(self) -> Result:
-        for reason in self.header["gaps"]:
+        for reason in self.header.gaps:
             self.gap(reason)
         return super().finish()
 
 
-def is_recovery_checked(header: dict[str, Any]) -> bool:
+def is_recovery_checked(header: Header) -> bool:
     """Whether requests that still fail after the faults can be blamed on the servers."""
-    return bool(header.get("recovery_checked", True))
+    return bool(header.recovery_checked)
 
 
 #: assumption -> the consequence of its destruction, and the rules that are then not checked
@@ -60,8 +59,8 @@ class BeyondPromises(BaseChecker):
     consumes: frozenset[str] = frozenset()
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return bool(header.get("beyond"))
+    def is_wanted(cls, header: Header) -> bool:
+        return bool(header.beyond)
 
     def finish(self) -> Result:
         for assumption, (start, fault) in self.state.policy.catastrophes.destroyed.items():

@@ -3,8 +3,6 @@
 Example: a simulated client records that its unsubscribe has succeeded, but not that it has begun.
 """
 
-from typing import Any
-
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import has_known_timing
@@ -12,6 +10,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.header import Header
 
 
 class PairedOperations(BaseChecker):
@@ -21,10 +20,10 @@ class PairedOperations(BaseChecker):
     views = (View.WHOLE,)
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         return has_known_timing(header)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._open: dict[int, Event] = {}
 

@@ -1,4 +1,7 @@
-"""Whether the faults that the user wrote were injected. If one was not, the verdict is UNKNOWN.
+"""Settles the claims about faults. If one that the user asked for was not injected, the verdict is UNKNOWN.
+
+There is a claim for each fault that the user wrote, and for each kind that `--faults` names. One more is about the
+schedule as a whole: any generated fault may be skipped, but not all of them.
 
 Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for a failpoint that is never hit; a pause
 begins at the moment when all faults end, or reaches its `until` at the moment when it begins.
@@ -8,16 +11,19 @@ In the header, `asked` lists the kinds of these faults, and `requested_faults` t
 `until_points` has [index, point] for each hand-written fault with an `until`. A point that was not reached gets a note.
 """
 
-from typing import Any
+from collections.abc import Iterable
 
+from fencepost.checkers.core.claims import ClaimId, ClaimKind, Count
+from fencepost.checkers.core.conclusion import NOT_INJECTED
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.header import Header
 
 #: Such a fault does nothing unless it lasts for some time.
 _NEEDS_TIME = (
@@ -33,49 +39,70 @@ _NEEDS_TIME = (
 )
 
 
+_SCHEDULE = ClaimId(ClaimKind.FAULT)
+NO_FAULT_INJECTED = Gap(GapKind.NO_FAULT, "no fault of the schedule was injected, so the run says nothing about faults")
+
+
+def claims_about_faults(header: Header) -> list[ClaimId]:
+    """Return the claims of a schedule. Their subjects are a fault's position, a kind, or empty for the whole."""
+    subjects = [*map(str, header.requested_faults), *header.named_faults]
+    return [ClaimId(ClaimKind.FAULT, subject) for subject in (["", *subjects] if header.scheduled_faults else subjects)]
+
+
+def injected_faults(events: Iterable[Event]) -> set[int]:
+    """Return the positions, in the schedule, of the faults that were injected."""
+    faults = (event for event in events if isinstance(event, ev.Injected) and event.error is None)
+    return {fault.fault for fault in faults if fault.fault is not None}
+
+
 class RequestedFaults(BaseChecker):
-    """Reports a gap if a requested fault was skipped."""
+    """Takes every event of the nemesis."""
 
     name = "asked-faults"
     targets = tuple(Target)
     views = (View.WHOLE,)
+    claim = ClaimKind.FAULT
     gap_kind = GapKind.FAULT_MISSED
+    consumes: frozenset[str] = frozenset()
+    consumes_faults = True
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: index -> the point of its `until`, and the notes about those that have begun and not reached it
-        self._until: dict[int | None, str] = dict(header.get("until_points", ()))
+        self._until: dict[int | None, str] = dict(header.until_points)
         self._not_reached: dict[int | None, str] = {}
-        self.consumes = frozenset({*header.get("asked", ()), *header.get("beyond", ()), "heal", "ended-early"})
-        if self._until:
-            self.consumes |= frozenset(TRAITS)
-        self._requested = frozenset(header.get("requested_faults", ()))
-        self._refused = frozenset(header.get("refused_faults", ()))
+        self._requested = frozenset(header.requested_faults)
+        self._refused = frozenset(header.refused_faults)
         #: The indexes of the faults whose time or failpoint has not come yet.
-        self._waiting = dict.fromkeys(header.get("requested_faults", ()))
-        self._skipped: list[str] = []
+        self._waiting: dict[int | None, None] = dict.fromkeys(header.requested_faults)
+        self._faults: list[ev.Injected] = []
+        #: index -> the description of each requested fault that had no effect
+        self._skipped: dict[int | None, str] = {}
         #: Why the first of them met no request, if it is a fault of the protocol.
         self._reason = ""
-        #: start time -> the injected faults that have a duration
-        self._lasting: dict[int, list[str]] = {}
+        #: start time -> the injected faults that have a duration, by index
+        self._lasting: dict[int, dict[int | None, str]] = {}
         #: index -> (start time, description) of the injected faults that need time
         self._began: dict[int | None, tuple[int, str]] = {}
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return bool(header.get("asked") or header.get("requested_faults") or header.get("until_points"))
+    def is_wanted(cls, header: Header) -> bool:
+        return bool(claims_about_faults(header) or header.asked or header.until_points)
 
     def feed(self, event: Event) -> None:
-        if event.f == "heal":
-            self._skipped += [f"fault {index}, which was never triggered" for index in self._waiting]
-            self._skipped += [f"{fault}, when all faults end" for fault in self._lasting.get(event.time_us, ())]
+        if isinstance(event, ev.Heal):
+            for index in self._waiting:
+                self._skipped.setdefault(index, f"fault {index}, which was never triggered")
+            for index, fault in self._lasting.get(event.time_us, {}).items():
+                self._skipped.setdefault(index, f"{fault}, when all faults end")
             self._waiting.clear()
         elif isinstance(event, ev.EndedEarly):
             self._not_reached.pop(event.ended, None)
             began_us, description = self._began.pop(event.ended, (None, ""))
             if began_us == event.time_us:
-                self._skipped.append(f"{description}, whose until was reached at once")
+                self._skipped.setdefault(event.ended, f"{description}, whose until was reached at once")
         elif isinstance(event, ev.Injected):
+            self._faults.append(event)
             self._waiting.pop(event.fault, None)
             if event.fault not in self._refused:
                 self._on_fault(event, event.fault)
@@ -92,19 +119,50 @@ class RequestedFaults(BaseChecker):
             if event.asked or index in self._requested:
                 if not self._skipped and has_trait(event.f, Trait.MEETS_REQUESTS):
                     self._reason = f": {event.error}"
-                self._skipped.append(description)
+                self._skipped.setdefault(index, description)
         elif event.asked and needs_time and not event.duration_us and not event.remains:
-            self._skipped.append(f"{description}, whose duration is 0")
+            self._skipped.setdefault(index, f"{description}, whose duration is 0")
         elif index in self._requested and event.duration_us:
-            self._lasting.setdefault(event.time_us, []).append(description)
+            self._lasting.setdefault(event.time_us, {})[index] = description
             if needs_time:
                 self._began[index] = (event.time_us, description)
 
     def finish(self) -> Result:
-        if self._skipped:
-            first, others = self._skipped[0], len(self._skipped) - 1
-            more = f" and {others} more" if others else ""
-            missed = f"a fault of the schedule was not injected ({first}{more})"
-            self.gap(f"{missed}, so the run did not test the schedule{self._reason}")
+        injected = injected_faults(self._faults)
+        self._settle_schedule(len(injected))
+        for index in self.header.requested_faults:
+            if index in injected and index not in self._skipped:
+                self.claims[ClaimId(ClaimKind.FAULT, str(index))].confirm()
+        self._report_skipped()
+        for kind in self.header.named_faults:
+            self._settle_kind(kind)
         self.notes += self._not_reached.values()
         return super().finish()
+
+    def _settle_schedule(self, injected: int) -> None:
+        claim, scheduled = self.claims[_SCHEDULE], self.header.scheduled_faults
+        claim.confirm(injected)
+        claim.count(Count.INJECTED, sum(fault.error is None for fault in self._faults))
+        claim.waive(NOT_INJECTED, max(0, scheduled - injected))
+        if scheduled and not injected:
+            claim.leave_open(NO_FAULT_INJECTED)
+
+    def _report_skipped(self) -> None:
+        """Leave the claims of all skipped faults open, with one sentence."""
+        if not self._skipped:
+            return
+        first, *others = self._skipped.values()
+        more = f" and {len(others)} more" if others else ""
+        missed = f"a fault of the schedule was not injected ({first}{more})"
+        gap = Gap(GapKind.FAULT_MISSED, f"{missed}, so the run did not test the schedule{self._reason}")
+        self.notes.append(gap.message)
+        for index in self._skipped:
+            self.claims[ClaimId(ClaimKind.FAULT, str(index))].leave_open(gap)
+
+    def _settle_kind(self, kind: str) -> None:
+        claim = self.turn_to(ClaimId(ClaimKind.FAULT, kind))
+        errors = [fault.error for fault in self._faults if fault.f == kind]
+        claim.confirm(errors.count(None))
+        if None not in errors:
+            why = f": {errors[-1]}" if errors else "; try another seed, a longer --duration, or a campaign"
+            self.gap(f"--faults names {kind}, but none was injected{why}")

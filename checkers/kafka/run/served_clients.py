@@ -9,14 +9,14 @@ the clients were stuck until the end, and began none of the workload's final rea
 never succeeded, they are listed in the notes.
 """
 
-from typing import Any
-
+from fencepost.checkers.core.claims import ClaimId
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import has_transactions
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.run.asked_operations import AskedOperations
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
 
@@ -31,7 +31,7 @@ class ServedClients(BaseChecker):
     views = (View.WHOLE,)
     consumes = frozenset({*OPERATIONS, *ENSEMBLE_OPERATIONS, "heal"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._tried: dict[str, int] = {}
         self._done: dict[str, int] = {}
@@ -56,7 +56,7 @@ class ServedClients(BaseChecker):
     def finish(self) -> Result:
         """The result is UNKNOWN if no operation succeeded, and not applicable if the workload has none."""
         if not self._tried:
-            if self.header.get("scheduled_operations"):
+            if self.header.scheduled_operations:
                 self.gap("no client sent a request, although the workload has operations")
             else:
                 self.notes.append("no client sent a request")
@@ -69,22 +69,23 @@ class ServedClients(BaseChecker):
                     f"{f} never succeeded in {count(tried, 'attempt')}, so it was not tested; the most "
                     f"common result was {most}"
                 )
-        if self.header.get("has_final_reads") and "final-read" not in self._tried:
+        if self.header.has_final_reads and "final-read" not in self._tried:
             self.gap("the clients never reached the final reads, so a loss of records might not show")
-        if "txn" in self._tried and not has_transactions(self.header):
+        if "txn" in self._tried and not self.header.has_transactions:
             self.gap('the history has transactions, but they were not checked: its header lacks "transactions": true')
         if not self._done:
-            self.gaps += self.notes
+            for note in self.notes:
+                self.claims[ClaimId(self.claim)].leave_open(Gap(GapKind.NOT_CHECKED, note))
         else:
             self._check_writes()
         return super().finish()
 
     def _check_writes(self) -> None:
         gaps = self._asked.gaps()
-        must_write = "produce" in self._tried and not self.header.get("optional_writes")
+        for gap in gaps:
+            self.gap(gap, GapKind.IDLE_WORKLOAD)
+        must_write = "produce" in self._tried and not self.header.optional_writes
         if not gaps and must_write and self._done.keys().isdisjoint(("produce", "txn")):
             errors = self._errors.get("produce", {})
-            gaps = [f"no write succeeded, so no record could be lost ({', '.join(errors) or _NO_RESPONSE})"]
-        for gap in gaps:
-            self.gap(gap)
+            self.gap(f"no write succeeded, so no record could be lost ({', '.join(errors) or _NO_RESPONSE})")
         self.notes += self._asked.notes()

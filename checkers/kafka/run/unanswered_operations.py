@@ -6,8 +6,6 @@ each describe-acls of a run times out, also the one before the first fault. No r
 Only operations that never wait for another client are counted. A poll, for example, may time out in a rebalance.
 """
 
-from typing import Any
-
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -16,6 +14,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 #: The errors that say nothing about a server or a connection.
 _SILENT = (None, "TIMED_OUT", "NEVER_SENT")
@@ -38,10 +37,10 @@ class UnansweredOperations(BaseChecker):
     views = (View.WHOLE,)
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         return has_known_timing(header)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._is_healthy = True
         self._has_lost_nodes = False

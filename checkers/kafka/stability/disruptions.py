@@ -13,9 +13,9 @@ expulsion of a group's member that may still be asking an unsettled broker for i
 """
 
 from collections.abc import Collection
-from typing import Any
+from types import MappingProxyType
 
-from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.deadlines import has_known_timing, timed_rule
@@ -25,6 +25,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 NEEDLESS = timed_rule(
     "NoNeedlessDisruption",
@@ -38,21 +39,26 @@ _MARGIN_US = 50_000
 
 
 class Disruptions(BaseChecker):
-    """Each disruption costs one look at the nodes that it involves, and at their links."""
+    """Each disruption is one check, and so is each change of state in the quorum or the ensemble.
+
+    A check costs one look at the nodes that it involves, and at their links.
+    """
 
     name = "disruptions"
+    claim = ClaimKind.RECOVERY
     rules = (NEEDLESS,)
+    due = MappingProxyType({NEEDLESS: ev.RaftState | ev.ZkState | ev.ControllerRenounced})
     needs = frozenset({"metadata-applied"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._zookeepers: tuple[int, ...] = tuple(header.get("zookeepers") or ())
-        is_timed = ev.GroupMemberExpired.F in (header.get("observations") or ()) and "recovery_us" in header
+        self._zookeepers: tuple[int, ...] = tuple(header.zookeepers)
+        is_timed = ev.GroupMemberExpired.F in (header.observations or ()) and bool(header.recovery_us)
         self._slack = _slack(header) if is_timed else {}
         #: The timeouts on which every decision of a controller depends.
         self._of_controller = ("zk-state" if self._zookeepers else "raft-state", "broker")
         #: The time for which a new leader of the quorum or the ensemble can still lose to a concurrent election.
-        self._election_us: int = header["recovery_us"]["quorum"] // 3 if self._slack else 0
+        self._election_us: int = header.recovery_us["quorum"] // 3 if self._slack else 0
         #: The brokers that are shutting down. That can outlast the fault that asked for it.
         self._stopping: set[int] = set()
         #: The time of the last request or step of a migration after which all nodes need time to recover.
@@ -64,8 +70,9 @@ class Disruptions(BaseChecker):
         #: (group, member) -> its last heartbeat
         self._heard: dict[tuple[str, str], ev.GroupRequest] = {}
 
-    def finish(self) -> Result:
-        return super().finish() if self._slack else self.not_applicable()
+    @property
+    def is_applicable(self) -> bool:
+        return bool(self._slack) and super().is_applicable
 
     def handler_for(self, event: Event) -> Handler | None:
         return super().handler_for(event) if self._slack else None
@@ -90,7 +97,7 @@ class Disruptions(BaseChecker):
         since_us = max(self.state.faults.undisturbed_since(nodes), self._requested_us)
         if since_us > event.time_us or not self._stopping.isdisjoint(nodes):
             return False
-        limits_us: dict[str, int] = self.header["recovery_us"]
+        limits_us = self.header.recovery_us
         return since_us == 0 or event.time_us > since_us + sum(limits_us[part] for part in ("connections", *parts))
 
     # --- the quorum, the ensemble and controllers -------------------------------------------------------------------
@@ -99,18 +106,23 @@ class Disruptions(BaseChecker):
     def _on_state(self, event: ev.RaftState | ev.ZkState) -> None:
         before, self._states[event.node] = self._states.get(event.node), event
         if before is None or before.state not in _ESTABLISHED or event.time_us - before.time_us < self._election_us:
+            self.compared(NEEDLESS)
             return
         servers = self._zookeepers if event.f == "zk-state" else self.state.voters.known
         is_observer = isinstance(before, ev.RaftState) and not before.voter
         if not is_observer and self._are_settled(servers, event, "quorum"):
             what = f"node {event.node} went from {before.state} to {event.state}"
             self._report(event, what, event.node, before.index, timeouts=(event.f,))
+        else:
+            self.compared(NEEDLESS)
 
     @handles()
     def _on_renounced(self, event: ev.ControllerRenounced) -> None:
         claim = self.state.timeline.last(event.index, ev.ControllerClaimed, node=event.node)
         if claim is not None and event.time_us - claim.time_us >= self._election_us and self._is_settled(event):
             self._report(event, f"the active controller {event.node} resigned", event.node, claim.index)
+        else:
+            self.compared(NEEDLESS)
 
     def _servers(self) -> tuple[int, ...]:
         return (*self._zookeepers, *self.state.voters.known)
@@ -133,6 +145,8 @@ class Disruptions(BaseChecker):
             is_current = isinstance(last, ev.BrokerRegistered) and last.session == event.session
             if is_current and self._is_settled(event, broker):
                 self._report(event, f"the ZooKeeper session of broker {broker} expired", broker)
+            else:
+                self.compared(NEEDLESS)
 
     @handles()
     def _on_metadata(self, event: ev.MetadataApplied) -> None:
@@ -145,8 +159,12 @@ class Disruptions(BaseChecker):
 
     def _on_broker(self, event: Event, change: BrokerChange) -> None:
         was_eligible = change.before is not None and change.before.eligible
-        if was_eligible and not (change.after and change.after.eligible) and self._is_settled(event, change.broker):
+        if not was_eligible or (change.after and change.after.eligible):
+            return
+        if self._is_settled(event, change.broker):
             self._report(event, f"broker {change.broker} was fenced or lost its registration", change.broker)
+        else:
+            self.compared(NEEDLESS)
 
     def _on_partition(self, event: Event, change: PartitionChange) -> None:
         before, after = change.before, change.after
@@ -161,9 +179,13 @@ class Disruptions(BaseChecker):
             self._report(
                 event, f"broker {before.leader} lost the leadership of {name}", before.leader, timeouts=timeouts
             )
+        elif is_deposed:
+            self.compared(NEEDLESS)
         for member in removed:
             if self._is_settled(event, before.leader, member, parts=("replicas",)):
                 self._report(event, f"broker {member} was removed from the ISR of {name}", member, timeouts=timeouts)
+            else:
+                self.compared(NEEDLESS)
 
     def _is_requested(self, change: PartitionChange) -> bool:
         """Whether the partition is being reassigned, or its topic is being deleted."""
@@ -202,8 +224,9 @@ class Disruptions(BaseChecker):
             return
         involved = (sending.node, *home.replicas, *self._servers())
         if not self._are_settled(involved, event, "groups"):
+            self.compared(NEEDLESS)
             return
-        everyone = (*involved, *self.state.metadata.brokers, *self.header["brokers"])
+        everyone = (*involved, *self.state.metadata.brokers, *self.header.brokers)
         if self._are_settled(everyone, event, "groups") or self._had_found_coordinator(event, involved):
             what = f"member {event.member} was expelled from group {event.key}"
             self._report(event, what, event.node, sending.index, timeouts=("member",))
@@ -223,6 +246,7 @@ class Disruptions(BaseChecker):
         if not (has_known_timing(self.header) and all(self._slack[kind] for kind in timeouts or self._of_controller)):
             self.skip(NEEDLESS, TIGHT_TIMING)
             return
+        self.compared(NEEDLESS)
         message = (
             f"At {seconds(event.time_us)} {what}, although no recent fault affected the nodes involved. "
             f"Active faults elsewhere: {self.state.faults.describe(event.time_us)}"
@@ -235,10 +259,10 @@ def _has_slack(timeout_us: int, interval_us: int) -> bool:
     return timeout_us >= 2 * interval_us + _MARGIN_US
 
 
-def _slack(header: dict[str, Any]) -> dict[str, bool]:
+def _slack(header: Header) -> dict[str, bool]:
     """Return for each kind of member whether its timeout leaves enough slack."""
-    timing, properties = header["timing"], header["properties"]
-    zookeeper = header.get("zookeeper_properties") or {}
+    timing, properties = header.timing, header.properties
+    zookeeper = header.zookeeper_properties
     tick_us = _us(zookeeper.get("tickTime", "0"))
     return {
         "raft-state": _has_slack(timing["controller_quorum_fetch_timeout_us"], timing["raft_max_fetch_wait_us"])
@@ -246,7 +270,7 @@ def _slack(header: dict[str, Any]) -> dict[str, bool]:
         "zk-state": _has_slack(int(zookeeper.get("syncLimit", 0)) * tick_us, tick_us // 2),
         "broker": (not zookeeper or _has_slack(timing["zookeeper_session_timeout_us"], 2 * tick_us))
         and (
-            header["mode"] == "zk"
+            header.mode == "zk"
             or _has_slack(timing["broker_session_timeout_us"], timing["broker_heartbeat_interval_us"])
         ),
         "replica": _has_slack(
@@ -255,7 +279,7 @@ def _slack(header: dict[str, Any]) -> dict[str, bool]:
         ),
         "member": _has_slack(_us(properties["session.timeout.ms"]), _us(properties["heartbeat.interval.ms"]))
         and (
-            not header.get("reports_rebalances")
+            not header.reports_rebalances
             or _has_slack(timing["group_consumer_session_timeout_us"], timing["group_consumer_heartbeat_interval_us"])
         ),
     }

@@ -6,14 +6,16 @@ broker at once, because it did not restart the sessions. `NoSpuriousFencing` and
 the last contact.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.policy.causes import MOVED_CLOCK
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 EARLY = timed_rule("NoEarlyTimeout", "A member is expelled only after a whole timeout, which each new leader restarts.")
 
@@ -22,15 +24,17 @@ class Timeouts(BaseChecker):
     """Looks up when the node took its role, for each expulsion."""
 
     name = "timeouts"
+    claim = ClaimKind.RECOVERY
     rules = (EARLY,)
+    due = MappingProxyType({EARLY: ev.GroupMemberExpired | ev.ZkSessionExpired})
     views = (View.WHOLE,)
     #: With these a timeout starts, so a run that has them is checked.
     consumes = frozenset({"coordinator-loading", "controller-claimed", "zk-state", "leader-start"})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
+    def is_wanted(cls, header: Header) -> bool:
         """Older histories keep their verdicts."""
-        return ev.GroupMemberExpired.F in (header.get("observations") or (ev.GroupMemberExpired.F,))
+        return header.offers(ev.GroupMemberExpired.F)
 
     @handles()
     def _on_member_expired(self, event: ev.GroupMemberExpired) -> None:
@@ -42,12 +46,13 @@ class Timeouts(BaseChecker):
             f"At {seconds(event.time_us)} node {event.node} expelled {who} after {seconds(event.waited_us)} of its "
             f"{event.timer} timeout of {seconds(event.timeout_us)}"
         )
+        self.compared(EARLY)
         self.report(EARLY, message, event)
 
     @handles()
     def _on_broker_changed(self, event: ev.BrokerChanged) -> None:
         if event.state == "FENCED":
-            timeout_us = self.header["timing"]["broker_session_timeout_us"]
+            timeout_us = self.header.timing["broker_session_timeout_us"]
             self._check(event, f"broker {event.broker}", timeout_us, ev.ControllerClaimed)
 
     @handles()
@@ -65,7 +70,7 @@ class Timeouts(BaseChecker):
         removed = set(start.isr).intersection(*isrs).difference(event.isr)
         if not removed:
             return
-        clocks, timeout_us = self.state.faults.clocks.until_us, self.header["timing"]["replica_lag_time_max_us"]
+        clocks, timeout_us = self.state.faults.clocks.until_us, self.header.timing["replica_lag_time_max_us"]
         if event.time_us - start.time_us < timeout_us and clocks.get(node, -1) >= start.time_us:
             self.skip(EARLY, MOVED_CLOCK)
         else:
@@ -75,6 +80,7 @@ class Timeouts(BaseChecker):
         self, event: ev.Observation, who: str, timeout_us: int, role: type[ev.Observation], key: str | None = None
     ) -> None:
         began = self.state.timeline.last(event.index, role, node=event.node, key=key)
+        self.compared(EARLY)
         if began is not None and event.time_us - began.time_us < timeout_us:
             message = (
                 f"At {seconds(event.time_us)} node {event.node} expelled {who}, only "

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.checkers.core.observations import NEVER, has_transactions, setting_that_permits_loss
+from fencepost.checkers.core.observations import NEVER, setting_that_permits_loss
 from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
@@ -17,6 +17,7 @@ from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.header import Header
 
 #: What the rules with a deadline rest on.
 INTACT_RECORDS_AND_CLOCKS = (*INTACT_CLOCKS, Assumption.RECORDS)
@@ -60,13 +61,13 @@ class TransactionChecker(BaseChecker):
     """A checker that runs only if the header announces transactions."""
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return has_transactions(header)
+    def is_wanted(cls, header: Header) -> bool:
+        return header.has_transactions
 
     @property
     def is_real(self) -> bool:
         """Whether the history is that of a real cluster."""
-        return self.header.get("target") == "kafka"
+        return self.header.is_real_kafka
 
     def cause_of(self, *transactions: Transaction, shown_by: Event | None = None, **more: Any) -> Cause:
         """Return the cause of a finding about these transactions. more: other fields of `Subject`."""
@@ -81,11 +82,11 @@ class TransactionChecker(BaseChecker):
         return cause_for(self.header, self.state, subject)
 
 
-def is_in_memory(header: dict[str, Any], shared: SharedState, state: State) -> bool:
+def is_in_memory(header: Header, shared: SharedState, state: State) -> bool:
     """Whether the state's append cannot have failed. A failed one stays in the log, but not in memory."""
     shown, limit_us = state.replicated, state.event.timeout_us
     if state.name == DEAD:
-        limit_us = (header.get("timing") or {}).get("request_timeout_us", 0)
+        limit_us = header.timing.get("request_timeout_us", 0)
     if shown is None or shown.time_us - state.event.time_us >= limit_us:
         return False
     changes = shared.timeline.all(*CHANGES, key=state.partition.key)
@@ -104,14 +105,14 @@ def subject_of(state: SharedState, *transactions: Transaction) -> Subject:
     return Subject(places, ids, since=min((each.invocation.index for each in transactions), default=0))
 
 
-def cause_for(header: dict[str, Any], state: SharedState, subject: Subject) -> Cause:
+def cause_for(header: Header, state: SharedState, subject: Subject) -> Cause:
     """A transaction is only as durable as each log that it is written to, including its coordinator's."""
-    is_real = header.get("target") == "kafka"
+    is_real = header.is_real_kafka
     loss = _real_loss(header, state, subject) if is_real else loss_behind(state, subject)
     return loss or known_flaw(state, subject, is_real) or NO_CAUSE
 
 
-def _real_loss(header: dict[str, Any], state: SharedState, subject: Subject) -> Cause | None:
+def _real_loss(header: Header, state: SharedState, subject: Subject) -> Cause | None:
     """A real cluster does not show which records an unclean election took."""
     involved = {*subject.partitions(state), *([TRANSACTIONS_TOPIC] if subject.ids else ())}
     for election in unclean_elections(state.timeline):

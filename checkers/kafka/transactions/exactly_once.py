@@ -15,6 +15,7 @@ processed a record from after that loss.
 
 from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -47,6 +48,7 @@ class ExactlyOnce(TransactionChecker):
     """Checks each group of workers at the end of the history."""
 
     name = "exactly-once"
+    claim = ClaimKind.TRANSACTIONS
     rules = (EXACTLY_ONCE,)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = frozenset({"txn", "final-read", "final-offsets"})
@@ -98,6 +100,7 @@ class ExactlyOnce(TransactionChecker):
                     key=partition,
                     cause=self._cause(position, *writers, shown_by=both_read),
                 )
+        self.compared(EXACTLY_ONCE, len(outputs))
         self._check_aborted_inputs(group, outputs)
         final = self.state.transactions.final_offsets.get(group)
         if final is not None and self._is_settled(group, transactions, final):

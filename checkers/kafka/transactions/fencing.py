@@ -4,6 +4,7 @@
 commit at 5.3 s, and succeeds. A commit that A called before 5.1 s may succeed, because it may have been decided first.
 """
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.transactions.base import FENCING, TransactionChecker
@@ -17,6 +18,7 @@ class ReplacedProducers(TransactionChecker):
     """Checks at the end of the history."""
 
     name = "replaced-producers"
+    claim = ClaimKind.TRANSACTIONS
     rules = (FENCING,)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = frozenset({"txn", "init-transactions"})
@@ -30,6 +32,7 @@ class ReplacedProducers(TransactionChecker):
             if (successor := successors.get((each.id, each.completion.producer))) is not None
             and successor.completion.time_us < each.ending_us
         ]
+        self.compared(FENCING, len(replaced))
         for transaction, successor in replaced:
             did = transaction.completion
             if (transaction.completion.type == OK and (did.sends or did.offsets)) or any(

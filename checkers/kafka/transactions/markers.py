@@ -17,8 +17,9 @@ is an expected loss.
 transaction.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed, polls_of
 from fencepost.checkers.core.routing import handles
@@ -39,6 +40,7 @@ from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, FAIL, OK
+from fencepost.histories.header import Header
 
 DECISION = Rule(
     "DecisionIsFinal",
@@ -53,12 +55,14 @@ class Markers(TransactionChecker):
     """Checks each append and each read when it happens, and each transaction at the end of the history."""
 
     name = "transaction-markers"
+    claim = ClaimKind.TRANSACTIONS
     rules = (DECISION, OWN, FENCING, ORDER, PRECOMMITTED, ATOMICITY)
+    due = MappingProxyType({ATOMICITY: ev.Txn})
     needs = frozenset({"txn-state-written"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._expiration_us = (header.get("timing") or {}).get("producer_id_expiration_us", 1 << 62)
+        self._expiration_us = header.timing.get("producer_id_expiration_us", 1 << 62)
         #: (transactional id, offsets) -> the last record of each commit of these offsets
         self._offsets: dict[tuple[str, str], list[Appended]] = {}
 
@@ -86,6 +90,7 @@ class Markers(TransactionChecker):
             self._check_marker(new, words)
 
     def _check_epochs(self, new: Appended, previous: Appended, words: str) -> None:
+        self.compared(FENCING)
         if new.producer_epoch < previous.producer_epoch:
             self.report(
                 FENCING,
@@ -116,6 +121,7 @@ class Markers(TransactionChecker):
         return None
 
     def _check_marker(self, marker: Appended, words: str) -> None:
+        self.compared(DECISION)
         logs, key = self.state.transaction_logs, marker.partition.key
         states = logs.states.get(logs.ids.get(marker.producer_id, ""), [])
         decisions = [
@@ -192,8 +198,9 @@ class Markers(TransactionChecker):
             and each.event.index > _first_copy(decision).event.index
         }
         for partition in decision.partitions:
+            self.compared(DECISION)
             if partition not in marked and self._may_have_seen_deleted(event.node, partition, decision):
-                self.skip(DECISION, DELETED_TOPIC)
+                self.withdraw(DECISION, DELETED_TOPIC)
             elif partition not in marked:
                 self.report(
                     DECISION,
@@ -229,6 +236,7 @@ class Markers(TransactionChecker):
         for poll in polls_of(event):
             for key, records in poll.items():
                 for offset, record in records:
+                    self.compared(PRECOMMITTED)
                     copies = [
                         appended[entry]
                         for _, entry in self.state.ledger.written(key, record)
@@ -258,11 +266,14 @@ class Markers(TransactionChecker):
                 parts.setdefault(writers[each.entry.record], []).append(each)
         for transaction in self.state.transactions.all:
             records = parts.get(transaction, [])
+            self.compared(ORDER)
+            self.compared(ATOMICITY)
             self._check_gaps(transaction, records)
             self._check_verdicts(transaction, records)
         return super().finish()
 
     def _check_ended(self, marker: Appended) -> None:
+        self.compared(OWN)
         writers = self.state.transactions.writers
         ended = {writers[each.entry.record]: each for each in marker.open_records() if each.entry.record in writers}
         if len(ended) > 1:

@@ -11,8 +11,9 @@ still respond.
 *OffsetInUseNeverExpires.* Neither an offset nor its group expires while a transaction has it pending (KAFKA-19163).
 """
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -25,6 +26,7 @@ from fencepost.checkers.state.transaction_logs import COMMIT, Appended
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
 
 STABLE = Rule(
     "StableOffsetFetch",
@@ -51,10 +53,11 @@ class TransactionalOffsets(TransactionChecker):
     """Checks at each response."""
 
     name = "transactional-offsets"
+    claim = ClaimKind.TRANSACTIONS
     rules = (STABLE, IN_USE)
     needs = frozenset({"txn-offsets-accepted"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (group, partition) -> its commits
         self._commits: dict[tuple[str | None, str], list[_Commit]] = {}
@@ -88,6 +91,7 @@ class TransactionalOffsets(TransactionChecker):
         self._commits.setdefault((event.key, event.of or ""), []).append(commit)
 
     def _check_expiry(self, event: ev.Tombstone) -> None:
+        self.compared(IN_USE)
         log = self.state.ledger.named[event.partition].replica(event.node)
         for (group, partition), commits in self._commits.items():
             for commit in reversed(commits) if group == event.key and event.of in (None, partition) else ():
@@ -105,6 +109,7 @@ class TransactionalOffsets(TransactionChecker):
                     return
 
     def _check(self, partition: str, offset: int, invocation: ev.OffsetFetch, event: ev.OffsetFetch) -> None:
+        self.compared(STABLE)
         epoch, known = event.coordinator_epoch, self._commits.get((event.key, partition), ())
         commits = [each for each in known if each.position[0] <= epoch]
         got = "no offset" if offset == NONE_COMMITTED else f"offset {offset}"
@@ -116,7 +121,7 @@ class TransactionalOffsets(TransactionChecker):
         if not invocation.require_stable:
             return
         if any(each.record and epoch < _replicating_epoch(each.record, invocation) < NEVER for each in known):
-            self.skip(STABLE, NOT_YET_DUE)
+            self.withdraw(STABLE, NOT_YET_DUE)
         for commit in reversed(commits):
             record = commit.record
             if record is None or _replicating_epoch(record, invocation) > epoch:

@@ -12,8 +12,7 @@ coordinator's partition was not polled, the verdict is then UNKNOWN. An error th
 is no failure of the transaction.
 """
 
-from typing import Any
-
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
 from fencepost.checkers.core.routing import handles
@@ -32,6 +31,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 
 #: Errors that the application or its group caused, not the transaction's coordinator or partitions.
@@ -111,7 +111,7 @@ class AfterFaults(TransactionChecker):
 
     def report_stuck(self, rule: Rule, message: str, event: Event, others: list[int], key: str, cause: Cause) -> None:
         """Report a lack of progress, unless a problem of the real run or a replica that it did not show may be why."""
-        failed = sorted(self.state.faults.failed.intersection(self.header.get("brokers") or ()))
+        failed = sorted(self.state.faults.failed.intersection(self.header.brokers))
         is_unseen = self.is_real and Survivors(self.header, self.state).seen_home(key) == TRANSACTIONS_TOPIC
         if self.is_real and not is_recovery_checked(self.header):
             self.gap(message)
@@ -125,11 +125,12 @@ class TransactionProgress(AfterFaults):
     """Checks at the end of the history."""
 
     name = "transaction-progress"
+    claim = ClaimKind.TRANSACTIONS
     rules = (ENDS, HANGING)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = frozenset({"final-read"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._late: dict[int | None, Event] = {}
         #: transactional id -> its late failures since its last late commit. `_committed` has the ids with one.
@@ -161,12 +162,14 @@ class TransactionProgress(AfterFaults):
         heal = self.state.faults.heal
         if heal is None:
             return self.not_applicable()
+        self.compared(ENDS, len({*self._committed, *self._failures}))
         for key, failures in self._failures.items():
             if self._is_stuck(key, failures, heal):
                 self._report_id(key, failures, heal)
             elif key not in self._committed:
-                self.skip(ENDS, causes.NOT_YET_DUE)
+                self.withdraw(ENDS, causes.NOT_YET_DUE)
         finals = self.state.transactions.final_reads
+        self.compared(HANGING, len(finals))
         for partition, final in finals.items():
             if final.stable < final.end:
                 self._check_hanging(partition, final, heal)
@@ -181,8 +184,8 @@ class TransactionProgress(AfterFaults):
     def _report_id(self, key: str, failures: list[tuple[Event, ev.TransactionalOperation]], heal: Event) -> None:
         last = failures[-1][1]
         partitions = [each for _, failure in failures for each in self.state.needed_by(failure)]
-        replicas = int((self.header.get("properties") or {}).get(_REPLICAS, 1))
-        is_too_many = replicas > len(self.header.get("brokers") or range(replicas))
+        replicas = int(self.header.properties.get(_REPLICAS, 1))
+        is_too_many = replicas > len(self.header.brokers or range(replicas))
         why = f". {TRANSACTIONS_TOPIC} cannot be created, because {_REPLICAS}={replicas} needs more brokers"
         message = (
             f"No transaction of {key} committed in {count(len(failures), 'attempt')} from "
@@ -200,7 +203,7 @@ class TransactionProgress(AfterFaults):
         writers = [each for each in history.all if partition in each.partitions]
         owners = _senders(writers, partition, final.stable)
         candidates = owners or _senders(writers, partition, None)
-        cleanup_us = (self.header.get("timing") or {}).get(CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US)
+        cleanup_us = self.header.timing.get(CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US)
         for transaction in candidates:
             calls = [call for call in history.initialised if call.completion.key == transaction.id]
             timeout_us = max((call.completion.timeout_us for call in calls), default=0)
@@ -212,11 +215,11 @@ class TransactionProgress(AfterFaults):
             )
             may_be_open = not is_ended and read.completion.time_us < due_us
             if may_be_open or transaction.completion.index > read.invocation.index:
-                self.skip(HANGING, causes.NOT_YET_DUE)
+                self.withdraw(HANGING, causes.NOT_YET_DUE)
                 return
         is_held = not owners and any(self._may_hold(each, partition, final) for each in history.open)
         if is_held or read.invocation.index < heal.index:
-            self.skip(HANGING, causes.NOT_YET_DUE)
+            self.withdraw(HANGING, causes.NOT_YET_DUE)
             return
         owner = f" The record there belongs to the {candidates[0]}." if len(candidates) == 1 else ""
         message = (

@@ -19,8 +19,8 @@ its marker.
 """
 
 from bisect import bisect_left, bisect_right
-from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
@@ -35,6 +35,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 
 ABORTED = Rule(
@@ -52,11 +53,12 @@ class TransactionReads(TransactionChecker):
     """Checks at the end of the history."""
 
     name = "transaction-reads"
+    claim = ClaimKind.TRANSACTIONS
     rules = (ATOMICITY, ABORTED, PRECOMMITTED, SKIPPED)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = frozenset({"txn", "poll"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._has_tried_final_reads = False
         #: The records of committed transactions that no final read covers.
@@ -101,6 +103,8 @@ class TransactionReads(TransactionChecker):
     def _check_uncommitted(self, visible: dict[str, Read]) -> None:
         reported: set[Transaction] = set()
         for record, read in visible.items():
+            self.compared(ABORTED)
+            self.compared(PRECOMMITTED)
             writer = self.state.transactions.writers.get(record)
             if writer is None or writer in reported:
                 continue
@@ -138,6 +142,7 @@ class TransactionReads(TransactionChecker):
             if (log := self._log_of(read)) is None:
                 self.skip(SKIPPED, DELETED_TOPIC)
                 continue
+            self.compared(SKIPPED)
             known, returned = offsets[log], dict(read.records)
             first, last = min(returned), max(returned)
             final = history.final_reads.get(read.partition)
@@ -184,13 +189,14 @@ class TransactionReads(TransactionChecker):
             return
         missing = []
         for partition, record, offset in sends:
+            self.compared(ATOMICITY)
             final = finals.get(partition)
             if final is not None and record in final.offsets:
                 continue
             if final is None or not _covers(final, transaction, offset):
                 self._unchecked.append(record)
             elif self._was_deleted(partition, record):
-                self.skip(ATOMICITY, DELETED_TOPIC)
+                self.withdraw(ATOMICITY, DELETED_TOPIC)
             else:
                 missing.append((partition, record, final))
         if not missing:

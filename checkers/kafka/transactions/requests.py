@@ -17,9 +17,9 @@ This is not checked with `transaction.partition.verification.enable=false`.
 """
 
 from collections.abc import Sequence
-from typing import Any
+from types import MappingProxyType
 
-from fencepost.checkers.core.observations import has_transactions
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
@@ -30,6 +30,7 @@ from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.header import Header
 
 FOLLOWS = Rule(
     "TxnStateFollowsRequests",
@@ -59,17 +60,19 @@ class TransactionRequests(ExchangeChecker):
     """Each request costs a look at the last states of its id."""
 
     name = "transaction-requests"
+    claim = ClaimKind.TRANSACTIONS
     rules = (FOLLOWS, TRUE_RESPONSE, ADDED)
+    due = MappingProxyType({FOLLOWS: ev.TxnStateWritten, TRUE_RESPONSE: ev.TxnResponse})
     needs = frozenset({ev.TxnRequest.F})
 
     @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        return super().is_wanted(header) and has_transactions(header)
+    def is_wanted(cls, header: Header) -> bool:
+        return super().is_wanted(header) and header.has_transactions
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._verifies = header["properties"].get("transaction.partition.verification.enable") != "false"
-        self._offsets_partitions = int(header["properties"]["offsets.topic.num.partitions"])
+        self._verifies = header.properties.get("transaction.partition.verification.enable") != "false"
+        self._offsets_partitions = int(header.properties["offsets.topic.num.partitions"])
         #: index of an open request -> the states that its coordinator can have had since it arrived; None for no state
         self._seen_by: dict[int, list[State | None]] = {}
         #: (producer id, epoch, partition)
@@ -113,6 +116,7 @@ class TransactionRequests(ExchangeChecker):
         if new.name == ONGOING:
             self._added.update((new.producer_id, new.producer_epoch, partition) for partition in new.partitions)
         request = self.state.exchanges.handled_at(ev.TxnRequest, event) if new.why in _CAUSED_BY else None
+        self.compared(FOLLOWS)
         possible = self._possible(event.key, event.node, event.index)
         if new.why in _CAUSED_BY and (request is None or request.api not in _CAUSED_BY[new.why]):
             why = "No request had asked for that"
@@ -156,6 +160,7 @@ class TransactionRequests(ExchangeChecker):
     def _check_response(self, response: ev.TxnResponse) -> None:
         request: ev.TxnRequest = self.state.exchanges.answered
         seen = self._seen_by.pop(request.index)
+        self.compared(TRUE_RESPONSE)
         if response.error is None:
             if any(one and one.replicated and self._confirms(one, request, response) for one in seen):
                 return
@@ -217,6 +222,7 @@ class TransactionRequests(ExchangeChecker):
         if not (self._verifies and event.is_of_transaction) or event.marker:
             return
         record = self.state.transaction_logs.of(event)[0]
+        self.compared(ADDED)
         added = (*record.producer, event.key)
         if added not in self._added and self.is_new(*added):
             message = (

@@ -14,8 +14,9 @@ also fail with an error that says nothing about its producer, such as a timeout;
 """
 
 from itertools import pairwise
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
@@ -33,6 +34,7 @@ from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, OK, Event
+from fencepost.histories.header import Header
 
 SPURIOUS = Rule(
     "NoSpuriousFatalError",
@@ -51,12 +53,14 @@ class TransactionTimeouts(AfterFaults):
     """Checks each state and each error when it happens, and the deadlines at the end of the history."""
 
     name = "transaction-timeouts"
+    claim = ClaimKind.TRANSACTIONS
     rules = (HANGING, ENDS, SPURIOUS)
+    due = MappingProxyType({SPURIOUS: ev.Txn})
     needs = frozenset({"txn-state-written"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._timing: dict[str, int] = header.get("timing") or {}
+        self._timing = header.timing
         #: producer -> the reason, if any, for its reported error; until it commits again
         self._disturbed: dict[str, Reason | None] = {}
 
@@ -67,6 +71,7 @@ class TransactionTimeouts(AfterFaults):
         state = self.state.transaction_logs.states[event.key][-1]
         if state.why not in ("timeout", "expired") or state.previous is None:
             return
+        self.compared(SPURIOUS)
         key, before = state.event.key, state.previous
         words = f"At {seconds(state.event.time_us)} broker {state.event.node}"
         if state.why == "timeout":
@@ -95,6 +100,7 @@ class TransactionTimeouts(AfterFaults):
 
     @handles(*COMPLETIONS)
     def _check_error(self, event: ev.Txn) -> None:
+        self.compared(SPURIOUS)
         transaction, producer = self.state.transactions.all[-1], event.producer
         if event.type == OK and event.sends:
             self._disturbed.pop(producer, None)
@@ -107,9 +113,9 @@ class TransactionTimeouts(AfterFaults):
         granted = next((call for call in calls if call.producer == producer), None)
         if producer in self._disturbed:
             if (reason := self._disturbed[producer]) is not None:
-                self.skip(SPURIOUS, reason)
+                self.withdraw(SPURIOUS, reason)
         elif granted is None:
-            self.skip(SPURIOUS, NOT_OBSERVED)
+            self.withdraw(SPURIOUS, NOT_OBSERVED)
         elif has_lost_id(self.state, transaction, granted):
             return
         elif event.error in _ID_ERRORS or not self.lacks_topic(SPURIOUS, transaction.invocation, event):
@@ -139,6 +145,7 @@ class TransactionTimeouts(AfterFaults):
         state = self.state.transaction_logs.states[event.key][-1].previous
         if state is None or state.name != ONGOING:
             return
+        self.compared(HANGING)
         timeout_us, interval_us = state.event.timeout_us, self._timing.get(CLEANUP_INTERVAL, 0)
         chain = [state]
         while (before := chain[-1].previous) is not None and before.name == ONGOING:
@@ -146,7 +153,7 @@ class TransactionTimeouts(AfterFaults):
         first = next((each for each in reversed(chain) if self._is_in_memory(each)), None)
         if first is None or state.replicated is None:
             if event.time_us > chain[-1].event.time_us + timeout_us + interval_us + _MARGIN_US:
-                self.skip(HANGING, NOT_OBSERVED)
+                self.withdraw(HANGING, NOT_OBSERVED)
             return
         expiry_us = first.event.time_us + timeout_us + self.state.faults.clock_error_us
         since_us = max(expiry_us, _pending_until_us(state, event), *self._changes_us(state.partition.key))
@@ -160,7 +167,7 @@ class TransactionTimeouts(AfterFaults):
             cause = self.cause_in((), [event.key], first.event)
             self.report(HANGING, message, event, (first.event.index,), cause=cause)
         elif event.time_us > first.event.time_us + timeout_us + interval_us + _MARGIN_US:
-            self.skip(HANGING, POSTPONED)
+            self.withdraw(HANGING, POSTPONED)
 
     def _had_id_since_us(self, event: ev.TxnStateWritten) -> int:
         """Return when the broker got the block of the producer id that this write has taken, or 0 if it took none.
@@ -196,7 +203,7 @@ class TransactionTimeouts(AfterFaults):
     def _check_deadline(self, key: str, state: State, until: Event, heal: Event) -> None:
         if state.name not in OPEN:
             return
-        recovery_us = self.header.get("recovery_us") or {}
+        recovery_us = self.header.recovery_us
         involved = [state.partition.key, *(state.partitions if state.name in PREPARED else ())]
         changes_us = [at_us for each in involved for at_us in self._changes_us(each) if at_us < until.time_us]
         slack_us = recovery_us.get("connections", 0) + recovery_us.get("replicas", 0)
@@ -209,11 +216,12 @@ class TransactionTimeouts(AfterFaults):
             rule, what = HANGING, f"its timeout of {seconds(timeout_us)} had passed"
         else:
             rule, what = ENDS, "its markers should have been written"
+        self.compared(rule)
         if until.time_us <= since_us + slack_us:
             return
         load = self.state.timeline.last(NOW, ev.TxnCoordinatorLoaded, key=state.partition.key)
         if not self._is_in_memory(state) and (load is None or not state.event.index < load.index < until.index):
-            self.skip(rule, NOT_OBSERVED)
+            self.withdraw(rule, NOT_OBSERVED)
             return
         message = (
             f"The transaction of {key} was in the state {state.name} from {seconds(state.event.time_us)} to "
@@ -223,6 +231,7 @@ class TransactionTimeouts(AfterFaults):
         self.report_stuck(rule, message, until, [state.event.index], key, cause)
 
     def _check_known(self, record: Appended) -> None:
+        self.compared(HANGING)
         logs, removed, partition = self.state.transaction_logs, self.state.metadata.removed, record.partition
         key = logs.ids.get(record.producer_id, "")
         state = logs.last_committed_state(key)
@@ -230,7 +239,7 @@ class TransactionTimeouts(AfterFaults):
         if state and is_open and partition.key in state.partitions:
             return
         if partition.topic_id in removed:
-            self.skip(HANGING, DELETED_TOPIC)
+            self.withdraw(HANGING, DELETED_TOPIC)
             return
         first = next(iter(record.open_records()), record)
         known = "has no state for it" if state is None else f"has the state {state.name} for {key}, without it"

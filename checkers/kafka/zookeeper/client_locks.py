@@ -11,8 +11,10 @@ servers know, the next leader gives the session a full timeout again.
 """
 
 from itertools import pairwise
-from typing import Any, NamedTuple
+from types import MappingProxyType
+from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
@@ -21,6 +23,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
+from fencepost.histories.header import Header
 
 EXCLUSION = Rule(
     "LockExclusion", "Two sessions never hold the same ephemeral znode at once.", "guide", modes=(ENSEMBLE,)
@@ -47,10 +50,12 @@ class ClientLocks(BaseChecker):
     """Keeps every period in which a lock was held, and the expired sessions."""
 
     name = "znode-locks"
+    claim = ClaimKind.CONSISTENCY
     rules = (EXCLUSION, LASTS, ENDS)
+    due = MappingProxyType({EXCLUSION: ev.LockAcquire, ENDS: ev.LockOwner})
     targets = (Target.REAL_ZOOKEEPER,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._holds: dict[str, list[_Hold]] = {}
         self._open: dict[tuple[int | None, str], _Hold] = {}
@@ -80,10 +85,12 @@ class ClientLocks(BaseChecker):
             self._open[event.process, key] = _Hold(event, event)
             self._holds.setdefault(key, []).append(self._open[event.process, key])
         elif event.type == OK and hold is not None:
+            self.compared(LASTS)
             self._holds[key].remove(hold)
             self._open[event.process, key] = _Hold(hold.taken, event)
             self._holds[key].append(self._open[event.process, key])
         elif event.f == "renew" and event.type == FAIL and hold is not None and event.session is not None:
+            self.compared(LASTS)
             self.report(
                 LASTS,
                 f"Process {event.process} held {key} and updated it with the expected version. It got "
@@ -95,6 +102,7 @@ class ClientLocks(BaseChecker):
     def finish(self) -> Result:
         """Check the final owner of each lock, and that the periods in which it was held do not overlap."""
         for key, event in self._owned.items():
+            self.compared(ENDS)
             ended = self._expired.get(event.owner)
             if ended is not None:
                 self.report(
@@ -105,6 +113,7 @@ class ClientLocks(BaseChecker):
                     (ended.index,),
                 )
         for key, holds in self._holds.items():
+            self.compared(EXCLUSION, len(holds))
             holds.sort(key=lambda hold: hold.taken.zxid)
             for before, after in pairwise(holds):
                 if after.taken.zxid < before.renewed.zxid:

@@ -7,8 +7,9 @@ all clients then read version 6.
 stale. The verdict is UNKNOWN if an updated znode has no such read.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
@@ -17,6 +18,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
+from fencepost.histories.header import Header
 
 LOST = Rule(
     "NoAckedUpdateLost",
@@ -30,10 +32,12 @@ class ClientLosses(BaseChecker):
     """Keeps the newest acknowledged version and the newest version read of each znode."""
 
     name = "znode-losses"
+    claim = ClaimKind.CONSISTENCY
     rules = (LOST,)
+    due = MappingProxyType({LOST: ev.ZnodeWrite | ev.ZnodeCas})
     targets = (Target.REAL_ZOOKEEPER,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._is_healed = False
         self._acknowledged: dict[str, ev.ZnodeOperation] = {}
@@ -59,7 +63,10 @@ class ClientLosses(BaseChecker):
     def finish(self) -> Result:
         for key, found in self._found.items():
             update = self._acknowledged.get(key)
-            if update is not None and found.version < update.version:
+            if update is None:
+                continue
+            self.compared(LOST)
+            if found.version < update.version:
                 self.report(
                     LOST,
                     f"Version {update.version} of {key} is lost. It was acknowledged to process "

@@ -9,8 +9,10 @@ Examples of violations:
 """
 
 from bisect import bisect_right
+from types import MappingProxyType
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
@@ -19,6 +21,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK
+from fencepost.histories.header import Header
 
 SESSION_ORDER = Rule(
     "SessionOrder", "After a session has seen a zxid, it reads no older state of any znode.", "guide", modes=(ENSEMBLE,)
@@ -38,10 +41,12 @@ class ClientReads(BaseChecker):
     """Keeps all successful responses, and every version that a client saw."""
 
     name = "session-order"
+    claim = ClaimKind.CONSISTENCY
     rules = (SESSION_ORDER, ONE_VALUE, WRITTEN)
+    due = MappingProxyType({ONE_VALUE: ev.ZnodeWrite | ev.ZnodeCas, WRITTEN: ev.ZnodeWrite | ev.ZnodeCas})
     targets = (Target.REAL_ZOOKEEPER,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._responses: list[ev.ZnodeOperation] = []
         #: znode -> version -> the first response that showed it
@@ -62,6 +67,7 @@ class ClientReads(BaseChecker):
         self._responses.append(event)
         version = event.version
         first = self._versions.setdefault(event.key, {}).setdefault(version, event)
+        self.compared(ONE_VALUE)
         if (first.value, first.zxid) != (event.value, event.zxid):
             self.report(
                 ONE_VALUE,
@@ -93,6 +99,7 @@ class ClientReads(BaseChecker):
     def _claim_update(self, event: ev.ZnodeOperation, version: int) -> None:
         """Match a version with an update that wrote its value. Each update can explain only one version."""
         update = event.key, event.value
+        self.compared(WRITTEN)
         if self._updates.get(update):
             self._updates[update] -= 1
             return
@@ -109,6 +116,7 @@ class ClientReads(BaseChecker):
         """Report a response if a newer version already existed at the highest zxid that the session had seen."""
         version = event.version
         place = bisect_right(versions, version)
+        self.compared(SESSION_ORDER)
         if place == len(versions):
             return
         later = self._versions[event.key][versions[place]]

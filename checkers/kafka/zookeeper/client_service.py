@@ -4,16 +4,19 @@
 no longer starts.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
 
 SERVES = Rule(
     "ServesAfterHeal", "After the faults, ZooKeeper acknowledges an update of every client.", "guide", modes=(ENSEMBLE,)
@@ -24,13 +27,15 @@ class ClientService(BaseChecker):
     """Keeps the clients that have had a write acknowledged since the faults ended."""
 
     name = "service-after-heal"
+    claim = ClaimKind.RECOVERY
     rules = (SERVES,)
+    due = MappingProxyType({SERVES: ev.QuietEnd})
     targets = (Target.REAL_ZOOKEEPER,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._heal: Event | None = None
-        self._clients = len(header.get("clients") or ())
+        self._clients = len(header.clients)
         self._served: set[int] = set()
         #: server -> when it exited, for servers that exited after the faults and have not started again
         self._down_us: dict[int, int] = {}
@@ -53,12 +58,17 @@ class ClientService(BaseChecker):
 
     @handles()
     def _on_end(self, event: ev.QuietEnd) -> None:
-        if self._heal is None or not is_recovery_checked(self.header):
+        if self._heal is None:
             return
+        self.compared(SERVES, len(self._served))
         down = "".join(
             f". ZooKeeper server {node} exited by itself at {seconds(us)}" for node, us in self._down_us.items()
         )
         for client in sorted(set(range(self._clients)) - self._served):
+            if not is_recovery_checked(self.header):
+                self.skip(SERVES, NOT_OBSERVED)
+                continue
+            self.compared(SERVES)
             self.report(
                 SERVES,
                 f"No write of client {client} was acknowledged from the end of the faults at "

@@ -10,8 +10,9 @@ Examples of violations:
 paused and deposed can answer a `sync` before it notices.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
@@ -22,6 +23,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.foreign.operations import HistoryOp
+from fencepost.histories.header import Header
 from fencepost.histories.pairing import pair
 
 LINEARIZABLE = Rule(
@@ -43,10 +45,17 @@ class ClientWrites(BaseChecker):
     """Keeps all updates, and searches for a linearization at the end."""
 
     name = "znode-writes"
+    claim = ClaimKind.CONSISTENCY
     rules = (LINEARIZABLE, ZXID_ORDER)
+    due = MappingProxyType(
+        {
+            LINEARIZABLE: ev.ZnodeWrite | ev.ZnodeCas,
+            ZXID_ORDER: ev.ZnodeWrite | ev.ZnodeCas | ev.LockAcquire | ev.LockRenew,
+        }
+    )
     targets = (Target.REAL_ZOOKEEPER,)
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._events: list[Event] = []
         #: The highest zxid acknowledged so far, and its value when each process invoked its open operation.
@@ -62,6 +71,7 @@ class ClientWrites(BaseChecker):
         elif event.type == OK:
             zxid = event.zxid
             before, earlier = self._before[event.process]
+            self.compared(ZXID_ORDER)
             if earlier is not None and zxid <= before:
                 self.report(
                     ZXID_ORDER,
@@ -76,6 +86,7 @@ class ClientWrites(BaseChecker):
     def finish(self) -> Result:
         calls = pair(map(_as_operation, self._events))
         analysis = linearizable(MODELS[_MODEL].read(calls), make_model(_MODEL), budget=WorkBudget(_MAX_CONFIGURATIONS))
+        self.compared(LINEARIZABLE, len(calls))
         events = {event.index: event for event in self._events}
         ends = {
             (call.process, call.call): call.index if call.completion_index is None else call.completion_index

@@ -14,8 +14,9 @@ Examples of violations:
 majority can then form without the lost transactions or epoch, and only in the epochs that existed then.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -25,6 +26,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 ONE_LEADER = Rule(
     "ZkOneLeaderPerEpoch", "At most one ZooKeeper server leads an epoch.", "Zab", modes=WITH_ZOOKEEPER, assumes=()
@@ -92,11 +94,21 @@ class ZooKeeperLog(BaseChecker):
     """Memory grows with the number of transactions."""
 
     name = "zookeeper-log"
+    claim = ClaimKind.REPLICATED_LOGS
     rules = (ONE_LEADER, MONOTONIC_EPOCH, LOG_MATCHING, TOTAL_ORDER, DURABLE, NO_ILLEGAL_STATE)
+    due = MappingProxyType(
+        {
+            ONE_LEADER: ev.ControllerClaimed,
+            LOG_MATCHING: ev.ZkAppend,
+            TOTAL_ORDER: ev.ZkApply,
+            DURABLE: ev.ZkApply,
+            NO_ILLEGAL_STATE: ev.ZkFatal,
+        }
+    )
     views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-state", "zk-append", "zk-apply"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._logs: dict[int, _Log] = {}
         #: epoch -> (leader, event)
@@ -119,7 +131,7 @@ class ZooKeeperLog(BaseChecker):
 
     @property
     def is_applicable(self) -> bool:
-        return bool(self.header.get("zookeepers")) and super().is_applicable
+        return bool(self.header.zookeepers) and super().is_applicable
 
     @handles()
     def _on_started(self, event: ev.NodeStarted) -> None:
@@ -127,6 +139,7 @@ class ZooKeeperLog(BaseChecker):
 
     @handles()
     def _on_fatal(self, event: ev.ZkFatal) -> None:
+        self.compared(NO_ILLEGAL_STATE)
         self.report(NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.reason}.", event)
 
     def _log(self, node: int) -> _Log:
@@ -139,6 +152,8 @@ class ZooKeeperLog(BaseChecker):
         node = event.node
         now = (event.current_epoch, event.accepted_epoch)
         before = self._epochs.get(node)
+        if before is not None:
+            self.compared(MONOTONIC_EPOCH)
         if before is not None and (now[0] < before[0][0] or now[1] < before[0][1]):
             self.report(
                 MONOTONIC_EPOCH,
@@ -156,6 +171,7 @@ class ZooKeeperLog(BaseChecker):
 
     def _on_established(self, event: ev.ZkState, leader: int, epoch: int) -> None:
         first = self._leaders.setdefault(epoch, (leader, event.index))
+        self.compared(ONE_LEADER)
         if first[0] != leader:
             message = (
                 f"At {seconds(event.time_us)} server {event.node} named {leader} as the leader of epoch {epoch}, "
@@ -173,6 +189,7 @@ class ZooKeeperLog(BaseChecker):
         entries = log.entries
         if base != log.start + len(entries):
             log.truncate(base)
+        self.compared(LOG_MATCHING, len(event.entries))
         for zxid, digest, kind, _, _ in event.entries:
             before = entries[-1][0] if entries else None if log.base_zxid else log.base_zxid
             known = self._logged.get(zxid)
@@ -233,6 +250,7 @@ class ZooKeeperLog(BaseChecker):
     def _check_kept(self, event: Event, node: int, kept: int) -> None:
         """Check an epoch file after a power loss. The log cannot restore an epoch in which nothing was logged."""
         epoch, index = self._established.get(node, (0, 0))
+        self.compared(MONOTONIC_EPOCH)
         if kept < epoch:
             self.report(
                 MONOTONIC_EPOCH,
@@ -244,7 +262,7 @@ class ZooKeeperLog(BaseChecker):
 
     def _note_forgotten(self, event: Event, others: int) -> None:
         """Record a wiped disk if too few servers still have its content. others: the number that have it."""
-        if majority_can_forget(others, len(self.header["zookeepers"])):
+        if majority_can_forget(others, len(self.header.zookeepers)):
             self._wiped.append((event.index, max(self._accepted_epoch, self._newest_epoch)))
 
     def _others_with_end_of(self, node: int) -> int:
@@ -263,6 +281,7 @@ class ZooKeeperLog(BaseChecker):
         node = event.node
         zxid, digest = event.zxid, event.digest
         last = self._last_applied.get(node)
+        self.compared(TOTAL_ORDER)
         if last is not None and zxid <= last[0]:
             self.report(
                 TOTAL_ORDER,
@@ -287,6 +306,7 @@ class ZooKeeperLog(BaseChecker):
             self._commit(event, node, zxid)
 
     def _commit(self, event: Event, node: int, zxid: int) -> None:
+        self.compared(DURABLE)
         if zxid >> 32 < self._newest_epoch and zxid > self._log(self._leaders[self._newest_epoch][0]).base_zxid:
             leader, index = self._leaders[self._newest_epoch]
             message = (
@@ -300,6 +320,7 @@ class ZooKeeperLog(BaseChecker):
     def _on_leading(self, event: Event, node: int, epoch: int) -> None:
         log = self._log(node)
         held = dict(log.entries)
+        self.compared(DURABLE)
         lacking = [zxid for zxid in self._committed if zxid > log.base_zxid and zxid not in held and zxid >> 32 < epoch]
         # The first transaction that a wipe explains must not hide the first one that none explains.
         for zxid in {self._cause(zxid >> 32).reason: zxid for zxid in reversed(lacking)}.values():

@@ -9,8 +9,9 @@ Example: broker 3 begins a controlled shutdown, and the controller removes it fr
 fetches, so the leader proposes it again, and the controller accepts. Writes then wait for a broker that is stopping.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -18,6 +19,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 OWNED_BY_SESSION = Rule(
     "RegisteredImpliesOwnedByLiveSession",
@@ -32,11 +34,13 @@ class ZkRegistration(BaseChecker):
     """Takes constant time for each event."""
 
     name = "zk-registration"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (OWNED_BY_SESSION,)
+    due = MappingProxyType({OWNED_BY_SESSION: ev.BrokerRegistered})
     views = (View.ZOOKEEPER,)
     needs = frozenset({"broker-registered", "zk-session"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: session -> event of its end
         self._closed: dict[int, int] = {}
@@ -49,6 +53,7 @@ class ZkRegistration(BaseChecker):
     @handles()
     def _on_registered(self, event: ev.BrokerRegistered) -> None:
         broker, own, owner = event.node, event.session, event.owner
+        self.compared(OWNED_BY_SESSION)
         if owner != own:
             ended = self._closed.get(owner)
             others = () if ended is None else (ended,)
@@ -76,11 +81,13 @@ class EligibleMembers(BaseChecker):
     """Compares each accepted ISR with the registrations and shutdown requests that this controller has seen."""
 
     name = "eligible-members"
+    claim = ClaimKind.EPOCH_FENCING
     rules = (REFUSED,)
+    due = MappingProxyType({REFUSED: ev.AlterPartition})
     views = (View.ZOOKEEPER,)
     needs = frozenset({"broker-list"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (controller, its epoch) -> broker -> broker epoch, as it last read them
         self._registered: dict[tuple[int, int], dict[int, int]] = {}
@@ -102,6 +109,7 @@ class EligibleMembers(BaseChecker):
     @handles()
     def _on_alter_partition(self, event: ev.AlterPartition) -> None:
         node, isr, epoch = event.node, event.isr, self._epochs.get(event.node)
+        self.compared(REFUSED)  # A refusal passes.
         if event.error is not None or event.unchanged or epoch is None:
             return
         registered = self._registered.get((node, epoch), {})

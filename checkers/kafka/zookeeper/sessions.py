@@ -12,14 +12,16 @@ Examples of violations:
 """
 
 from collections import defaultdict
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 SINGLE_IMAGE = Rule(
     "ZkSingleSystemImage",
@@ -78,11 +80,19 @@ class ZooKeeperSessions(BaseChecker):
     """Memory grows with the number of sessions and watches."""
 
     name = "zookeeper-sessions"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (SINGLE_IMAGE, CLIENT_ORDER, EPHEMERALS_GONE, SESSION_KEPT, WATCH_BEFORE_DATA)
+    due = MappingProxyType(
+        {
+            SINGLE_IMAGE: ev.ZkSessionAttached | ev.ZkAnswered,
+            CLIENT_ORDER: ev.ZkAnswered,
+            SESSION_KEPT: ev.ZkSessionExpired,
+        }
+    )
     views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-session", "zk-answered", "zk-watch"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._sessions: dict[int, _Session] = defaultdict(_Session)
         #: session -> (zxid of its end, event)
@@ -90,13 +100,14 @@ class ZooKeeperSessions(BaseChecker):
 
     @property
     def is_applicable(self) -> bool:
-        return bool(self.header.get("zookeepers")) and super().is_applicable
+        return bool(self.header.zookeepers) and super().is_applicable
 
     # --- sessions -----------------------------------------------------------------------------------------------------
 
     @handles()
     def _on_attached(self, event: ev.ZkSessionAttached) -> None:
         seen, has = event.last_zxid_seen, event.zxid
+        self.compared(SINGLE_IMAGE)
         if seen > has:
             self.report(
                 SINGLE_IMAGE,
@@ -110,6 +121,7 @@ class ZooKeeperSessions(BaseChecker):
         if event.what != "closed":
             return
         self._closed.setdefault(event.session, (event.zxid, event.index))
+        self.compared(EPHEMERALS_GONE)
         if event.left:
             self.report(
                 EPHEMERALS_GONE,
@@ -121,6 +133,7 @@ class ZooKeeperSessions(BaseChecker):
     @handles()
     def _on_expired(self, event: ev.ZkSessionExpired) -> None:
         silent_us, timeout_us = event.silent_us, event.timeout_us
+        self.compared(SESSION_KEPT)
         if silent_us < timeout_us:
             self.report(
                 SESSION_KEPT,
@@ -137,6 +150,7 @@ class ZooKeeperSessions(BaseChecker):
             last_zxid, last, index = self._sessions[session].logged
             if zxid <= last_zxid:
                 continue
+            self.compared(CLIENT_ORDER)
             if request < last:
                 self.report(
                     CLIENT_ORDER,
@@ -153,6 +167,7 @@ class ZooKeeperSessions(BaseChecker):
     def _on_answered(self, event: ev.ZkAnswered) -> None:
         session_id, xid, zxid, path = event.session, event.xid, event.zxid, event.path
         session = self._sessions[session_id]
+        self.compared(CLIENT_ORDER)
         if xid <= session.xid:
             self.report(
                 CLIENT_ORDER,
@@ -161,6 +176,7 @@ class ZooKeeperSessions(BaseChecker):
                 event,
                 (session.event,),
             )
+        self.compared(SINGLE_IMAGE)
         if zxid < session.zxid:
             self.report(
                 SINGLE_IMAGE,
@@ -178,6 +194,7 @@ class ZooKeeperSessions(BaseChecker):
             self._set_watch(event, session)
 
     def _check_closed_sessions(self, event: ev.ZkAnswered) -> None:
+        self.compared(EPHEMERALS_GONE)
         closed = self._closed.get(event.owner)
         if closed is not None and event.zxid >= closed[0]:
             self.report(
@@ -218,6 +235,7 @@ class ZooKeeperSessions(BaseChecker):
             session.child.pop(event.path, None)
 
     def _check_watches(self, event: ev.ZkAnswered, session: _Session) -> None:
+        self.compared(WATCH_BEFORE_DATA)
         watched = session.data.get(event.path)
         if watched is not None and _shows_change(event, watched[0], event.mzxid):
             self._report_missed_watch(event, watched[1], "data")

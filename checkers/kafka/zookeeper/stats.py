@@ -5,14 +5,16 @@ servers forget to update them, their trees are still equal, but the client never
 is closed at zxid 0x105, which removes /brokers/ids/2. A response at zxid 0x108 shows /brokers/ids with the pzxid 0x103.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
 
 CURRENT = Rule(
     "ZkStatCurrent",
@@ -28,11 +30,13 @@ class ZooKeeperStats(BaseChecker):
     """Knows the changes that have a path in the history: single writes, and the ends of sessions."""
 
     name = "zookeeper-stats"
+    claim = ClaimKind.METADATA_CONSISTENCY
     rules = (CURRENT,)
+    due = MappingProxyType({CURRENT: ev.BrokerRegistered})
     views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-answered"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: path -> (zxid, event index) of the last known change of its data; of its children
         self._data: dict[str, tuple[int, int]] = {}
@@ -54,6 +58,8 @@ class ZooKeeperStats(BaseChecker):
                 _note(self._children, _parent(path), event)
             if event.operation != "Delete":
                 _note(self._data, path, event)
+        if event.mzxid is not None or event.pzxid is not None:
+            self.compared(CURRENT)
         if path in self._children:
             self._check(event, "pzxid", event.pzxid, "children", self._children[path])
         if path in self._data:

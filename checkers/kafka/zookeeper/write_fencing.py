@@ -11,8 +11,9 @@ epoch 4 in transaction 900. Controller 1 resumes, and its change of orders-0 bec
 The history may show an election before or after the writes that it should have fenced, so both orders are checked.
 """
 
-from typing import Any
+from types import MappingProxyType
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -20,6 +21,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 WRITE_FENCING = Rule(
     "ZkWriteFencing",
@@ -33,11 +35,13 @@ class ZkWriteFencing(BaseChecker):
     """The work for each event is linear in the number of controller epochs."""
 
     name = "zk-write-fencing"
+    claim = ClaimKind.EPOCH_FENCING
     rules = (WRITE_FENCING,)
+    due = MappingProxyType({WRITE_FENCING: ev.MetadataWrite})
     views = (View.ZOOKEEPER,)
     needs = frozenset({"controller-claimed", "metadata-write"})
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+    def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: controller epoch -> (offset of its election, event)
         self._elections: dict[int, tuple[int, Event]] = {}
@@ -48,6 +52,7 @@ class ZkWriteFencing(BaseChecker):
     def _on_claimed(self, event: ev.ControllerClaimed) -> None:
         epoch, offset = event.controller_epoch, event.epoch_start_offset
         self._elections[epoch] = (offset, event)
+        self.compared(WRITE_FENCING, len(self._last_writes))
         for earlier in sorted(self._last_writes):
             written, write = self._last_writes[earlier]
             if earlier < epoch and written > offset:
@@ -58,6 +63,7 @@ class ZkWriteFencing(BaseChecker):
         epoch, written = event.controller_epoch, event.base_offset
         if written > self._last_writes.get(epoch, (-1, event))[0]:
             self._last_writes[epoch] = (written, event)
+        self.compared(WRITE_FENCING)
         for later in sorted(self._elections):
             offset, election = self._elections[later]
             if later > epoch and written > offset:

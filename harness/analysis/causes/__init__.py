@@ -25,6 +25,7 @@ from fencepost.harness.analysis.facts.remarks import MALFORMED
 from fencepost.harness.analysis.past import Past
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 
 __all__ = ["Cause", "Causes", "Step"]
 
@@ -38,7 +39,7 @@ class Causes:
     trace: that of a replay, at least up to the violations that are asked about.
     """
 
-    def __init__(self, header: dict[str, Any], events: Sequence[Event], trace: Trace | None = None) -> None:
+    def __init__(self, header: Header, events: Sequence[Event], trace: Trace | None = None) -> None:
         self._header, self._events, self._trace = header, events, trace
 
     @cached_property

@@ -25,6 +25,7 @@ from fencepost.harness.analysis.past import (
     UNUSUAL,
     Past,
     Remark,
+    RemarkKind,
     producer_of,
     record_partition,
 )
@@ -200,7 +201,7 @@ class Candidates:
         firsts = {(one.key, str(one.epochs)): one for one in reversed(changes) if one.f == "leader-seen"}
         changes = [one for one in changes if one.f != "leader-seen" or firsts[one.key, str(one.epochs)] is one]
         repeated = set(repetitions(changes[-_EXAMINED:]))
-        is_set_up_first = subject.has_coordinator or "application" in self._past.header
+        is_set_up_first = subject.has_coordinator or self._past.header.application is not None
         for event in changes[-_EXAMINED:]:
             candidate = self._of_event(event)
             if is_set_up_first and _is_setup(event) and not candidate.remarks:
@@ -276,12 +277,11 @@ class Candidates:
         is_of_other_group = getattr(request.content, "group", None) not in (None, *subject.keys)
         if is_of_other_group and not hasattr(request.content, "transactional_id"):
             return 0.2
-        is_creation = messages.name_of(request) == "the create-topic request"
-        if is_creation and messages.mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
+        if messages.creates_topic(request) and messages.mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
             return 0.2  # every broker asks for these when it first needs them
         if messages.mentions(request, subject.topics) or subject.producers & messages.producers_of(request):
             return 1
-        if request.source in (self._past.header.get("clients") or ()) or messages.mentions(request, topics):
+        if request.source in self._past.header.clients or messages.mentions(request, topics):
             return 0.2
         if is_for_zookeeper(request):
             return 0.8 if not subject.keys and request.source in subject.nodes else 0.3
@@ -404,7 +404,7 @@ class Candidates:
                     self._on_path(self._of_event(other), bonus * 0.6 * self._subject.closeness(other))
             if message is None:
                 return
-            outside = (*(self._past.header.get("zookeepers") or ()), *(self._past.header.get("clients") or ()))
+            outside = (*self._past.header.zookeepers, *self._past.header.clients)
             if not is_steady(message) and message.answers is None and message.source not in outside:
                 if not is_for_zookeeper(message):
                     self._on_path(self._of_message(message), bonus * 0.6)
@@ -468,4 +468,5 @@ def _retries(times_us: Sequence[int], error: str | None, until_us: int) -> Itera
     times_us = [time_us for time_us in times_us if time_us <= until_us]
     if error not in (None, "NONODE") and _lasts(times_us, until_us):
         span = f"from {seconds(times_us[0])} to {seconds(times_us[-1])}"
-        yield Remark(CONTRARY, f"the request was retried, and got {error} {count(len(times_us), 'time')}, {span}")
+        words = f"the request was retried, and got {error} {count(len(times_us), 'time')}, {span}"
+        yield Remark(CONTRARY, words, kind=RemarkKind.RETRIED)

@@ -32,7 +32,7 @@ class Exchanges:
     def __init__(self, past: Past, trace: Trace) -> None:
         self._past = past
         self._trace = trace
-        ensemble = past.header.get("zookeepers") or ()
+        ensemble = past.header.zookeepers
         self._responses: dict[int, Message] = {}
         #: ZooKeeper's requests and replies travel in a stream, and are paired by their xid.
         pending: dict[tuple[int, int, int], Message] = {}

@@ -71,6 +71,11 @@ def name_of(message: Message) -> str:
 
 def words_of(message: Message, topics: Collection[str]) -> str:
     """Return a message's name with its fields, as far as they are about the topics."""
+    return name_of(message) + details_of(message, topics)
+
+
+def details_of(message: Message, topics: Collection[str]) -> str:
+    """Return the fields that `words_of` puts after the name: " (offset 3)", or nothing."""
     shown: dict[str, str] = {}
     facts = list(leaves(message.content, topics or None))
     for name, fact in [leaf for leaf in facts if leaf[0] == "arguments"] or facts:
@@ -89,7 +94,13 @@ def words_of(message: Message, topics: Collection[str]) -> str:
     if getattr(message.content, "partitions", None) == ():
         shown["partitions"] = "no partitions"
     texts = ", ".join(list(shown.values())[:_MAX_FIELDS]).replace(", if version", " if version")
-    return name_of(message) + (f" ({texts})" if texts else "")
+    return f" ({texts})" if texts else ""
+
+
+def creates_topic(message: Message) -> bool:
+    """Return whether a message is a request to create a topic, also a forwarded one."""
+    content = getattr(message.content, "request", message.content)
+    return getattr(content, "operation", None) == "create-topic"
 
 
 def is_for_zookeeper(message: Message) -> bool:

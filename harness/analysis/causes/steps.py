@@ -6,10 +6,19 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.analysis.causes.candidates import Candidate, notable, weight_of
 from fencepost.harness.analysis.causes.exchanges import Exchanges
-from fencepost.harness.analysis.causes.messages import error_of, is_late, is_steady, name_of, words_of
+from fencepost.harness.analysis.causes.messages import details_of, error_of, is_late, is_steady, name_of, words_of
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message
-from fencepost.harness.analysis.past import CONTRARY, EXCHANGES, UNUSUAL, Past, Remark, fields_of, records_of
+from fencepost.harness.analysis.past import (
+    CONTRARY,
+    EXCHANGES,
+    UNUSUAL,
+    Past,
+    Remark,
+    RemarkKind,
+    fields_of,
+    records_of,
+)
 from fencepost.harness.analysis.sentences import event_sentence, records_words, without_topic_ids
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rounded_duration, seconds
@@ -58,6 +67,15 @@ def _is_fault(candidate: Candidate) -> bool:
     return candidate.event is not None and candidate.event.type == FAULT
 
 
+def _has_retry(remarks: Sequence[Remark]) -> bool:
+    return any(remark.kind is RemarkKind.RETRIED for remark in remarks)
+
+
+def _shows_own_epochs(event: Event | None) -> bool:
+    """Return whether the sentence about an event gives the node's epochs beside those of the request."""
+    return isinstance(event, ev.RequestAccepted) and "current_member_of_instance" not in fields_of(event)
+
+
 def _kind(candidate: Candidate) -> tuple[Any, ...]:
     """Return what repetitions of a candidate have in common."""
     event = candidate.event
@@ -90,7 +108,7 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
             break
         if _is_fault(best) and sum(_is_fault(step[0]) for step in steps) >= max_faults:
             continue
-        step, is_retry = [best], any("retried" in remark.words for remark in best.remarks)
+        step, is_retry = [best], _has_retry(best.remarks)
         for other in list(left.values()):
             if _belongs(other, best, scores[id(other)] / scores[id(best)]):
                 step.append(left.pop(id(other)))
@@ -158,9 +176,9 @@ class Wording:
     def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
         """Return the steps. If something is overdue, the last one says for how long nothing followed."""
         sent = [step[0].message for step in chosen if step[0].is_sent]
-        steps = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
-        subject = self._subject
-        if subject.is_overdue and subject.keys and steps and not any("retried" in step.line for step in steps):
+        told = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
+        steps, subject = [step for step, _ in told], self._subject
+        if subject.is_overdue and subject.keys and steps and not any(_has_retry(remarks) for _, remarks in told):
             before = (one for one in notable(subject, self._past.events) if one.index < subject.end)
             last_us = max([steps[-1].time_us, *(one.time_us for one in before if subject.closeness(one) == 1)])
             if (quiet_us := subject.time_us - last_us) > 1_000_000:
@@ -168,12 +186,14 @@ class Wording:
                 steps[-1].remarks.append(f"from {seconds(last_us)} on, {quiet}")
         return steps
 
-    def _step(self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]) -> Step:
-        """sent: the messages that other steps describe. times_us: the times of all steps."""
+    def _step(
+        self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]
+    ) -> tuple[Step, list[Remark]]:
+        """Return a step and its remarks. sent: the messages that other steps describe. times_us: those of all steps."""
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
             words = self.sentence(best.event)
-            return Step(best.time_us, best.node, "fault", words, [], [best.position], best.position, None)
+            return Step(best.time_us, best.node, "fault", words, [], [best.position], best.position, None), []
 
         def jumps_over_a_step(one: Candidate) -> bool:
             return any(min(one.time_us, best.time_us) < other < max(one.time_us, best.time_us) for other in times_us)
@@ -184,14 +204,15 @@ class Wording:
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
         remarks = _strongest_remarks(clauses, candidates)
         is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
-        lines = [one.words for one in remarks if not ("(its own: " in words and ", and its own was " in one.words)]
+        shows_own_epochs = any(_shows_own_epochs(one.event) for one in clauses)
+        lines = [one.words for one in remarks if not (shows_own_epochs and one.kind is RemarkKind.OTHER_EPOCH)]
         message = next((one.message for one in clauses if one.event is None), None)
         if message is None and (handled := clauses[-1].message) is not None and self._matters(handled, is_contrary):
             message = handled
             if handled not in sent:
                 sender = self._past.names(handled.source)
                 lines.insert(0, f"{HANDLING}{words_of(handled, self._subject.topics)} from {sender}")
-        return Step(
+        step = Step(
             best.time_us,
             best.node,
             "contrary" if is_contrary else "event",
@@ -201,10 +222,11 @@ class Wording:
             max(one.position - (one.event is None) for one in clauses),
             _journey(message),
         )
+        return step, remarks
 
     def _matters(self, handled: Message, is_contrary: bool) -> bool:
         """Return whether the message that a node was handling says more than the node's events do."""
-        if handled.source in (self._past.header.get("zookeepers") or ()):
+        if handled.source in self._past.header.zookeepers:
             return False
         if handled.answers is not None:
             return error_of(handled) is not None
@@ -229,7 +251,7 @@ class Wording:
         if candidate.is_sent:
             got = f" and got {error}" if error and response and response.read_us is not None else ""
             return f"{names(message.source)} sent {words} to {names(message.destination)}{got}"
-        details = "" if response is None else words_of(response, self._subject.topics).partition(" response")[2]
+        details = "" if response is None else details_of(response, self._subject.topics)
         answer = "" if response is None else f" and answered {error or f'without an error{details}'}"
         return f"{names(message.destination)} received {words} from {names(message.source)}{answer}"
 

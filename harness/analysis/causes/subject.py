@@ -71,7 +71,7 @@ class Subject:
         since = _SINCE.search(message) if self.is_overdue else None
         self.onset_us = self.time_us if since is None else round(float(since[1]) * 1_000_000)
         self.offsets = [int(offset) for offset in _OFFSET.findall(message)]
-        record = _INPUT.search(message) if "application" in past.header else None
+        record = _INPUT.search(message) if past.header.application is not None else None
         self.input = (record[2], int(record[1])) if record else None
         self.errors = set(_ERROR.findall(message))
         self.producers: set[int] = set()

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.analysis.past import CONTEXT, Past, Remark
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, OK, Event
@@ -37,7 +38,7 @@ def _output_before(past: Past, commit: ev.AppCommit, fetch: ev.AppFetch, offset:
     """Say how much output the committing instance had had acknowledged since the record was first delivered."""
     sinks = {
         sink
-        for inputs, outputs in past.header["application"]["pipelines"]
+        for inputs, outputs in Facts.of(past.header).pipelines
         for sink in outputs.split(",")
         if fetch.key.rpartition("-")[0] in inputs.split(",")
     }

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from fencepost.harness.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at
+from fencepost.harness.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, RemarkKind, at
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -15,7 +15,9 @@ def deposed(past: Past, node: int, before: int) -> Iterator[Remark]:
     """Remark if a node that acts as the controller has a successor."""
     if claim := past.successor(node, before):
         takeover = f"{past.names(claim.node)} had taken over {at(claim)}, in epoch {claim.controller_epoch}"
-        yield Remark(CONTRARY - 1, f"{past.names(node)} was no longer the controller: {takeover}", claim)
+        yield Remark(
+            CONTRARY - 1, f"{past.names(node)} was no longer the controller: {takeover}", claim, RemarkKind.DEPOSED
+        )
 
 
 def acts_as_controller(past: Past, event: ev.Observation) -> Iterator[Remark]:
@@ -51,7 +53,7 @@ def raft_state(past: Past, event: ev.RaftState) -> Iterator[Remark]:
     voters = past.voters(node, event.index)
     if event.state == "candidate" and len(voters) > 1 and before and before.state != "prospective":
         yield Remark(UNUSUAL, "it raised its epoch without asking for pre-votes")
-    if before is not None and node not in voters and node in (past.header.get("voters") or ()):
+    if before is not None and node not in voters and node in past.header.voters:
         yield Remark(UNUSUAL, f"by its own log it was no longer a voter: the voters were {voters}")
 
 
@@ -112,7 +114,7 @@ def controller_claimed(past: Past, event: ev.ControllerClaimed) -> Iterator[Rema
 
 def idle_driver(past: Past, event: ev.ControllerClaimed) -> Iterator[Remark]:
     is_finalised = any(one.step == "finalise-controller" for one in past.earlier(event.index, ev.MigrationStep))
-    must_take_over = past.header.get("mode") == "migration" and not is_finalised and event.node in past.quorum
+    must_take_over = past.header.mode == "migration" and not is_finalised and event.node in past.quorum
     end = past.following(event, ev.MigrationClaimed, ev.ControllerRenounced, ev.NodeStopped)
     if must_take_over and end is None and past.end_us - event.time_us > 10 * _SOON_US:
         states = past.all(ev.MigrationState, node=event.node)

@@ -38,7 +38,7 @@ def _unfit(past: Past, event: Event, partition: str, members: Iterable[int]) -> 
     is_origin = isinstance(event, ev.LeaderStart | ev.MetadataWrite) or not (
         leaders and _lack(leaders[0], logs.committed)
     )
-    is_kraft = event.node in past.quorum or not past.header.get("zookeepers")
+    is_kraft = event.node in past.quorum or not past.header.zookeepers
     for member in members:
         name, broker = past.names(member), metadata.brokers.get(member)
         if lack := _lack(logs.of(member), logs.committed):

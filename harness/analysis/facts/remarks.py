@@ -4,7 +4,17 @@ from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from fencepost.harness.analysis.facts import controllers, coordinators, partitions
-from fencepost.harness.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, fields_of, stored_in
+from fencepost.harness.analysis.past import (
+    CONTEXT,
+    CONTRARY,
+    UNUSUAL,
+    Past,
+    Remark,
+    RemarkKind,
+    at,
+    fields_of,
+    stored_in,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 
@@ -76,7 +86,7 @@ def _other_epochs(past: Past, event: Event) -> Iterator[Remark]:
         own = {**fields_of(event), **epochs}.get(f"current_{name}", fields_of(event).get(f"local_{name}"))
         if isinstance(own, int) and own != epoch and min(own, epoch) >= 0 and (epoch < own or event.error):
             words = f"the request had {name.replace('_', ' ')} {epoch}, and its own was {own}"
-            yield Remark(CONTEXT if event.error else CONTRARY, words)
+            yield Remark(CONTEXT if event.error else CONTRARY, words, kind=RemarkKind.OTHER_EPOCH)
 
 
 def _superseded(past: Past, event: Event) -> Iterator[Remark]:

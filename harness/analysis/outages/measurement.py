@@ -19,7 +19,6 @@ successor, and says nothing about that successor. Outages shorter than `SHORTEST
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from fencepost.checkers.state.roles import CLAIM_EVENTS, PROCESS_EVENTS, Replica, Replicas
 from fencepost.checkers.state.timeline import REPLICA_EVENTS, Timeline
@@ -27,6 +26,7 @@ from fencepost.harness.analysis.outages.reachability import Reachability
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.header import Header
 
 CONTROLLER, LEADER, WRITES, COORDINATOR = SERVICES = ("controller", "leader", "writes", "coordinator")
 SHORTEST_US = 20_000
@@ -59,7 +59,7 @@ class Outage:
         return self.until_us - self.from_us
 
 
-def outages(header: dict[str, Any], events: Sequence[Event]) -> list[Outage]:
+def outages(header: Header, events: Sequence[Event]) -> list[Outage]:
     """Return every outage of a history, ordered by end time."""
     return _Observer(Timeline.of(header, events)).measure(events[-1].time_us if events else 0)
 
@@ -97,7 +97,7 @@ class _Observer:
 
     def __init__(self, timeline: Timeline) -> None:
         self._timeline, self._header = timeline, timeline.header
-        self._properties: dict[str, str] = self._header.get("properties") or {}
+        self._properties = self._header.properties
         self._reach = Reachability(timeline)
         self._controller = timeline.controller.at(-1)
         #: When messages last passed between the active controller and a majority, and between (leader, follower).
@@ -226,7 +226,7 @@ class _Observer:
 
     def _serves(self, node: int) -> bool:
         """Whether a broker runs and a client can reach it. A client that is down or paused is no outage."""
-        clients = self._header.get("clients") if self._reach.cuts else None
+        clients = self._header.clients if self._reach.cuts else None
         return self._reach.runs(node) and not (clients and all(self._reach.is_cut(node, one) for one in clients))
 
     def _update_all(self) -> None:
@@ -237,7 +237,7 @@ class _Observer:
     def _update_controller(self, gone: int | None = None) -> None:
         node, reach = self._controller.node, self._reach
         if self._controller.on_zookeeper:
-            quorum, timeout = self._header.get("zookeepers") or (), "zookeeper.session.timeout.ms"
+            quorum, timeout = self._header.zookeepers, "zookeeper.session.timeout.ms"
             # It needs a server that can lead a majority, or follow such a leader.
             leaders = [one for one in quorum if reach.runs(one) and reach.reaches_majority(one, quorum)]
             servers = [one for one in quorum if any(reach.connected(one, leader) for leader in leaders)]
@@ -329,5 +329,5 @@ class _Observer:
         if setting.endswith("replication.factor"):
             return f"{setting}={len(assigned)}"
         # The run may have shortened the user's timeouts by a factor.
-        value, factor = self._properties.get(setting, "?"), self._header.get("times_divided_by", 1)
+        value, factor = self._properties.get(setting, "?"), self._header.times_divided_by
         return f"{setting}={float(value) * factor:.12g}" if factor > 1 and value != "?" else f"{setting}={value}"

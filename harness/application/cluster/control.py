@@ -5,6 +5,7 @@ import threading
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from functools import partial
+from hashlib import sha256
 from typing import Any, Protocol
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -43,8 +44,9 @@ class Controlled(Protocol):
 
 def routes_of(cluster: Controlled, locked: Locked) -> Routes:
     """Return the requests. locked: holds the cluster's run."""
+    refused: dict[str, Gap] = {}
     return {
-        ("POST", "/faults"): partial(_inject_or_record_gap, cluster, threading.Lock()),
+        ("POST", "/faults"): partial(_inject_or_record_gap, cluster, threading.Lock(), refused),
         ("DELETE", "/faults"): partial(_heal, cluster),
         ("GET", "/brokers"): partial(_read, locked, brokers_of),
         ("GET", "/partitions"): partial(_read, locked, partitions_of),
@@ -53,7 +55,9 @@ def routes_of(cluster: Controlled, locked: Locked) -> Routes:
     }
 
 
-def _inject_or_record_gap(cluster: Controlled, one_at_a_time: threading.Lock, body: str) -> dict[str, Any]:
+def _inject_or_record_gap(
+    cluster: Controlled, one_at_a_time: threading.Lock, refused: dict[str, Gap], body: str
+) -> dict[str, Any]:
     """Inject the faults in the body, and answer with the same list as `accepted`.
 
     The body has a line for each: a scenario such as `lost-ack`, or a fault as it is typed into `fencepost cluster`. One
@@ -66,18 +70,20 @@ def _inject_or_record_gap(cluster: Controlled, one_at_a_time: threading.Lock, bo
     succeeds later. If a fault is valid but cannot happen now, such as one for the leader of a partition that has none,
     the other faults of its request stay. If it is invalid, nothing of its request is injected.
     """
-    course = cluster.course
-    missed = f"the control port was asked for {' '.join(body.split())!r:.200}, and "
+    course, request = cluster.course, " ".join(body.split())
+    # A digest, because `refused` keeps it for the whole run and a body can be large.
+    key = sha256(request.encode(errors="backslashreplace")).hexdigest()
     with one_at_a_time:
-        earlier = [gap for gap in course.gaps if gap.message.startswith(missed)]
         try:
             answer = _inject(cluster, body)
         except InputError as error:
-            if not earlier and len(course.gaps) < _MOST_GAPS:
-                course.gaps.append(Gap(GapKind.FAULT_MISSED, f"{missed}{error.lines()[0]:.200}"))
+            if key not in refused and len(course.gaps) < _MOST_GAPS:
+                why = f"the control port was asked for {request!r:.200}, and {error.lines()[0]:.200}"
+                refused[key] = Gap(GapKind.FAULT_MISSED, why)
+                course.gaps.append(refused[key])
             raise
-        for gap in earlier:
-            course.gaps.remove(gap)
+        if key in refused:
+            course.gaps.remove(refused.pop(key))
     return answer
 
 

@@ -111,6 +111,7 @@ class LiveCluster:
         self.variables = {} if directory is None else {RUN_DIR: str(directory)}
         self._commands = arguments.read_commands(verify, input_ids, output_ids, timeout, self.variables)
         arguments.check_combination(self.course, self._commands)
+        self.course.has_verify = self._commands.verify is not None
         from_file, self.remarks = arguments.read_broker_file(server_properties, mode)
         spec = wire_spec(
             seed,
@@ -436,9 +437,10 @@ class LiveCluster:
     def _wire_gaps(self, course: Course) -> list[Gap]:
         execution = self.server.execution
         gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
-        if (why := why_not_connected(execution, course, self.has_processes)) is not None:
-            gaps.append(Gap(GapKind.NOT_CHECKED, why))
-            course.not_connected = why if self.has_processes or course.failures else None
+        if (absent := why_not_connected(execution, course, self.has_processes)) is not None:
+            gaps.append(Gap(GapKind.NOT_CHECKED, absent.words))
+            course.not_connected = absent.words if self.has_processes or course.failures else None
+            course.quoted_refusals = list(absent.quoted)
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
         if (why := load.why_cluster_was_late(execution, course, self.server.lag)) is not None:

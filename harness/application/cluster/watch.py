@@ -13,6 +13,7 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import OBSERVE, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import AppAssignment, AppFetch, AppProduce
 
@@ -53,7 +54,7 @@ class ProgressWatch:
         with server.locked() as execution:
             # A service is assessed as if it were stopped now.
             facts = running_facts(execution, course, self._healed_us) | {"was_stopped": course.is_service}
-            header = {**execution.header, "application": facts}
+            header = execution.header.updated(Header(application=facts))
         self._reader = ApplicationReader(header, SharedState(header, Policy(header)))
         self._events = self._inputs = self._active_us = 0
         self._done_us: int | None = None

@@ -6,10 +6,12 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.application.processes.signalled import Signalled
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 
 #: topic -> the (key, value) of its committed records, partition after partition
@@ -37,6 +39,8 @@ class Course:
     #: Such as `duplicates` and `duplicates:orders`.
     allow: list[str] = field(default_factory=list)
     recover_within_us: int | None = None
+    #: `--verify` was given.
+    has_verify: bool = False
     #: The groups that are known to commit offsets, even if a fault keeps them from their first.
     committing: list[str] = field(default_factory=list)
     #: The topics of `--feed`, which it must read.
@@ -78,6 +82,8 @@ class Course:
     used_apis: set[str] = field(default_factory=set)
     #: The gap that says so, if a program that Fencepost was to start has sent none. Most other gaps follow from it.
     not_connected: str | None = None
+    #: The reasons for closed connections that a gap gives, so that no note needs to.
+    quoted_refusals: list[str] = field(default_factory=list)
     #: Why a lack of progress or a failed `--verify` need not be the application's fault, or None.
     doubt: str | None = None
 
@@ -118,10 +124,11 @@ def running_facts(execution: WireExecution, course: Course, healed_us: list[int]
         "committing": course.committing or None,
         "fed": course.fed or None,
         "recover_within_us": course.recover_within_us,
+        "has_verify": course.has_verify,
     }
 
 
-def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> dict[str, Any]:
+def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> Header:
     """Return the header of a finished run. It has keyed hashes, but no id, key or value."""
     contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
     ends = [one for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
@@ -142,8 +149,9 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         facts["baseline"] = {
             topic: [contents.hashes(record) for record in records] for topic, records in course.baseline.items()
         }
-    header = {**execution.header, "application": {name: value for name, value in facts.items() if value is not None}}
-    if refused := course.refused:
-        header |= {"refused_faults": sorted(refused), "scheduled_faults": header["scheduled_faults"] - len(refused)}
-        header["requested_faults"] = [index for index in header.get("requested_faults", ()) if index not in refused]
-    return header
+    header = Header.of(execution.header)
+    header.application = {name: value for name, value in facts.items() if value is not None}
+    header.refused_faults = sorted(course.refused)
+    header.scheduled_faults -= len(course.refused)
+    header.requested_faults = [index for index in header.requested_faults if index not in course.refused]
+    return with_claims(header)

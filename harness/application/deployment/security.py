@@ -118,7 +118,6 @@ class Security:
             self.authority.close()
 
 
-def why_shut_out(execution: WireExecution, used_apis: set[str]) -> str | None:
+def why_shut_out(execution: WireExecution, used_apis: set[str]) -> list[str]:
     """Return how the application's TLS or SASL differs from the cluster's, if it never got past its login."""
-    reasons = list(execution.context.shut_out)[:_MOST_REASONS]
-    return "; also: ".join(reasons) if reasons and used_apis <= LOGIN_REQUESTS else None
+    return list(execution.context.shut_out)[:_MOST_REASONS] if used_apis <= LOGIN_REQUESTS else []

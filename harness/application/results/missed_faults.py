@@ -1,10 +1,10 @@
 """Finds the faults and scenarios that did not test the application."""
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.deployment.security import why_shut_out
@@ -58,21 +58,31 @@ def unknown_partition(execution: WireExecution, fault: Mapping[str, Any]) -> str
     return f"there is no partition {name}; " + (f"did you mean {near[0]}?" if near else "create its topic first")
 
 
-def why_not_connected(execution: WireExecution, course: Course, was_started: bool) -> str | None:
-    """Return a sentence if the application could not connect, or never did. was_started: by Fencepost."""
-    if (why := why_shut_out(execution, course.used_apis)) is not None:
-        return f"the application could not connect: {why}"
+class NotConnected(NamedTuple):
+    """Why the application has sent no request. quoted: the reasons for closed connections that `words` gives."""
+
+    words: str
+    quoted: Sequence[str] = ()
+
+
+def why_not_connected(execution: WireExecution, course: Course, was_started: bool) -> NotConnected | None:
+    """Return the reason if the application could not connect, or never did. was_started: by Fencepost."""
+    if reasons := why_shut_out(execution, course.used_apis):
+        return NotConnected(f"the application could not connect: {'; also: '.join(reasons)}", reasons)
     if course.used_apis:
         return None
-    refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
     if not was_started and course.failures:
-        return "the application never connected, because it was not started"
+        return NotConnected("the application never connected, because it was not started")
+    quoted = list(execution.gateway.refused)[:1]
+    refused = "".join(f" (a connection was closed: {why})" for why in quoted)
     if not was_started:
-        return f"the application never connected{refused}; it must use the cluster's bootstrap servers"
-    if course.failures and not course.was_stopped:
-        return f"the application had never connected by then{refused}"
-    ended = "" if course.was_stopped else " ended, and had"
-    return f"the application{ended} never connected{refused}; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"
+        words = f"the application never connected{refused}; it must use the cluster's bootstrap servers"
+    elif course.failures and not course.was_stopped:
+        words = f"the application had never connected by then{refused}"
+    else:
+        ended = "" if course.was_stopped else " ended, and had"
+        words = f"the application{ended} never connected{refused}; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS"
+    return NotConnected(words, quoted)
 
 
 def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:

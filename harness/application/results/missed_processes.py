@@ -7,7 +7,7 @@ found none is like one that was skipped: the run counts if another fault had an 
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.processes.signalled import Miss, is_process_fault

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -44,10 +45,10 @@ class Profile:
 
 def profile_of(result: ApplicationResult) -> Profile:
     """Read the profile from a run's history."""
-    facts, events = result.run.header["application"], result.events
+    facts, events = Facts.of(result.run.header), result.events
     requests = [
         event
-        for event in events[facts["first_event"] : facts.get("last_event")]
+        for event in events[facts.first_event : facts.last_event]
         if isinstance(event, AppRequest) and event.client_id != OWN_CLIENT_ID
     ]
     # A request with several partitions has an event for each, and reaches a point once.
@@ -64,7 +65,7 @@ def profile_of(result: ApplicationResult) -> Profile:
         tuple(sorted(used)),
         frozenset(result.data["application"]["requests_used"]),
         timeouts_us_of(requests),
-        tuple(result.run.header["brokers"]),
+        tuple(result.run.header.brokers),
         all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
         result.run.spec.mode,
         tuple(sorted({one.key for one in requests if isinstance(one, AppCommit)})),

@@ -1,22 +1,20 @@
 """The rows that tell the result of an application. data: as `exec --json` prints it, and as it is stored."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.application.checker import Application
-from fencepost.checkers.kafka.client_library.checker import ClientLibrary
-from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
+from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.harness.analysis.coverage import checked_words
-from fencepost.harness.terminal import output
+from fencepost.harness.terminal import guarantees, output
 from fencepost.harness.terminal.screen import ALWAYS, DETAIL, USEFUL, Screen
 from fencepost.harness.terminal.violations import add_details
 from fencepost.histories.plurals import count
 
-#: A run has one of these.
-OWN_CHECKERS = (Application.name, ClientLibrary.name)
 #: The fields of `application` that `totals_words` adds up, each with its name for `checked_words`.
 TOTALS = {
     "acknowledged": "records",
@@ -49,12 +47,6 @@ def details(data: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def without_checker(gap: str) -> str:
-    """Return a gap without the name of the checker, if that is the one for the user's code."""
-    checker, _, words = gap.partition(": ")
-    return words if checker in OWN_CHECKERS else gap
-
-
 def totals_words(runs: Iterable[Mapping[str, Any]]) -> str:
     """Return the records, offset commits and transactions of all runs. Each run has the fields of `TOTALS`."""
     totals = Counter[str]()
@@ -70,17 +62,17 @@ def _telling_gaps(data: Mapping[str, Any]) -> list[str]:
         return [about["unsupported"]]
     if why := about.get("not_connected"):
         consequences = (GapKind.NOT_CHECKED, GapKind.FAULT_MISSED)
-        return [*(without_checker(gap["message"]) for gap in data["gaps"] if gap["kind"] not in consequences), why]
-    # A scenario's own gap says more than that of its faults.
-    return [
-        without_checker(gap)
-        for gap in data["evidence"]["gaps"]
-        if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))
-    ]
+        return [*(gap["message"] for gap in data["gaps"] if gap["kind"] not in consequences), why]
+    if not about["missed_scenarios"]:
+        return list(data["evidence"]["gaps"])
+    # A scenario's own gap says more than those of its single faults.
+    single = [claim for claim in guarantees.claims_in(data) if claim.kind == ClaimKind.FAULT and claim.subject]
+    repeated = [gap.message for claim in single for gap in claim.gaps]
+    return [gap for gap in data["evidence"]["gaps"] if gap not in repeated]
 
 
-def add_result(screen: Screen, data: Mapping[str, Any]) -> None:
-    """Add the verdict with its cause, and what was checked."""
+def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str] = ()) -> None:
+    """Add the verdict with its cause, and what was checked. in_gaps: the notes that a gap says too."""
     about, verdict = data["application"], data["verdict"]
     gaps = _telling_gaps(data)
     shown = {
@@ -90,7 +82,7 @@ def add_result(screen: Screen, data: Mapping[str, Any]) -> None:
     }
     output.add_verdict(screen, {**data, **shown})
     add_details(screen, details(data))
-    said = {line for line in about["refusals"] if any(line.partition(": ")[2] in gap for gap in gaps)}
+    said = () if about["unsupported"] else in_gaps  # that reason is shown in place of the gaps
     output.add_caveats(screen, verdict, "note", [note for note in about["notes"] if note not in said])
     with screen.verbose_if(verdict == "invalid" or bool(about.get("not_connected"))):
         add_not_checked(screen, [about])

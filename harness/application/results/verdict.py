@@ -11,6 +11,7 @@ from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.rules import VERIFIED
+from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.harness.application.deployment.course import Course, Outputs, final_header
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.missed_faults import missed_faults
@@ -128,7 +129,8 @@ class ApplicationResult:
 
     def add_rows(self, screen: Screen) -> None:
         """Add the verdict and what was checked."""
-        summary.add_result(screen, self.data)
+        reasons = zip(self._execution.gateway.first_refused(), self.data["application"]["refusals"], strict=False)
+        summary.add_result(screen, self.data, [line for why, line in reasons if why in self._course.quoted_refusals])
 
     def words(self) -> str:
         """Return the verdict, what was checked, and where the run is stored."""
@@ -179,7 +181,7 @@ def check_application(
     with infrequent_gc():
         run = finish(make, final_header(execution, course, [*course.gaps, *limits, *fault_gaps]), events, watch=watch)
         data = report(run)
-    own = next(result for result in run.results if result.checker in summary.OWN_CHECKERS)
+    own = next(result for result in run.results if result.checker in OWN_CHECKERS)
     records = {one.message: one.records for one in own.violations}
     for violation in data["violations"]:
         violation["keys"] = keys_of(execution, course, records.get(violation["message"], ()))

@@ -8,15 +8,15 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS, Occurrence, Schedule
 from fencepost.harness.application.results.load import was_only_late
-from fencepost.harness.application.results.summary import TOTALS, without_checker
+from fencepost.harness.application.results.summary import TOTALS
 from fencepost.harness.application.results.verdict import ApplicationResult, without_records
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults
 from fencepost.harness.application.running.plan import Plan, Run
-from fencepost.harness.application.running.series import Reference, has_only_missed, lack, run_aimed
+from fencepost.harness.application.running.series import NOT_TRIGGERED, Reference, has_only_missed, lack, run_aimed
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import DID_NOT_APPLY, CampaignConfig
+from fencepost.harness.search.results import CampaignConfig
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.kinds.protocol import CloseIdle, ExpireLogin, StaleMetadata
@@ -102,7 +102,7 @@ class ApplicationSubject:
                 outcome.violations, outcome.details = list(map(without_records, outcome.violations)), []
             is_optional = any(one.is_optional and one.name == run.name for one in self.schedules)
             if is_optional and SCENARIOS[run.name].excuse and has_only_missed(run.name, result):
-                outcome.trouble = DID_NOT_APPLY
+                outcome.gaps = [NOT_TRIGGERED]
             if config.stores(outcome) and not config.is_remote:
                 self.plan.store(result, run.name)
         outcome.run_directory, outcome.unstored = result.data["run_directory"], result.data["unstored"]
@@ -134,7 +134,6 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
 
 def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
     data, about = result.data, result.data["application"]
-    reasons = [without_checker(gap) for gap in result.run.evidence.reasons]
     extra = {name: about[name] for name in ("checked", "not_checked", "faults", "refusals", *TOTALS)}
     return SeedOutcome(
         run.seed,
@@ -143,7 +142,8 @@ def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
         result.shown_violations(),
         data["excused"],
         result.run.coverage,
-        trouble=next(iter(reasons), None) if result.verdict == "unknown" else None,
+        gaps=list(result.run.gaps) if result.verdict == "unknown" else [],
+        claims=list(result.run.claims),
         virtual_us=result.run.end_us,
         faults=json.dumps(run.faults),
         notes=about["notes"],

@@ -6,7 +6,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
+from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.series import OF_SCENARIOS, Series
+from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.deployment.course import Outputs
 from fencepost.harness.application.deployment.scenarios import (
     GROUPS,
@@ -27,6 +30,8 @@ from fencepost.histories.errors import InputError
 
 NOT_APPLICABLE = "not-applicable"
 NO_FAULTS, BASELINE = "no-faults", "baseline"
+#: The gap of a scenario of `all` that the application may miss by chance.
+NOT_TRIGGERED = Gap(GapKind.NOT_TRIGGERED, "the scenario did not apply")
 #: Consecutive seeds step through the occurrences by the golden ratio, so that any few of them are spread evenly.
 _STRIDE = 0.6180339887
 #: The last occurrences are left out, because their number varies from run to run.
@@ -38,6 +43,7 @@ _ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api
 class Outcome:
     """What became of a schedule. result: None if it was not run. not_applicable: why it cannot apply, if so.
 
+    is_missed: it is not applicable only because the run never came to the scenario's moment.
     is_reference: it is a run without faults that was to come before the others.
     run: what was run. reduced: what has come of repeating and shrinking it.
     """
@@ -47,6 +53,7 @@ class Outcome:
     seconds: float = 0.0
     not_applicable: str | None = None
     is_reference: bool = False
+    is_missed: bool = False
     run: Run | None = None
     reduced: Reduced | None = None
 
@@ -102,7 +109,7 @@ def lack(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = Tr
 
 
 @dataclass(slots=True)
-class Series:
+class ScheduleRunner:
     """Performs and stores runs one after another. on_accepted: is called when a run has accepted its arguments.
 
     is_quiet: the application's output is not passed on, and the runs are named only in the progress line.
@@ -166,6 +173,7 @@ class Series:
         for schedule, outcome in zip(schedules, outcomes, strict=False):
             if schedule.is_optional and has_only_missed(outcome.name, outcome.result):
                 outcome.not_applicable = self._lack(schedule.name)
+                outcome.is_missed = lack(schedule.name, self.plan, self._used_apis) is None
         return outcomes
 
     def _certain_lack(self, schedule: Schedule, earlier: Sequence[Outcome]) -> str | None:
@@ -198,7 +206,7 @@ class Series:
         outcome.seconds, profile = time.monotonic() - began, profile_of(outcome.result)
         self._used_apis |= profile.apis
         self._has_spare_broker &= profile.has_spare_broker
-        if not outcome.result.run.header["application"]["was_stopped"]:
+        if not Facts.of(outcome.result.run.header).was_stopped:
             self._finished.add(name)
 
 
@@ -206,4 +214,16 @@ def has_only_missed(name: str, result: ApplicationResult | None) -> bool:
     """Return whether a run is UNKNOWN only because this scenario did not happen."""
     if result is None or result.verdict != "unknown" or name not in result.data["application"]["missed_scenarios"]:
         return False
-    return all(gap["kind"] == GapKind.FAULT_MISSED for gap in result.data["gaps"])
+    return all(gap.kind.reported == GapKind.FAULT_MISSED for gap in result.run.gaps)
+
+
+def combine(outcomes: Sequence[Outcome]) -> Conclusion:
+    """Return the verdict on several schedules. One that cannot happen to the application is no run of the series."""
+    series = Series(OF_SCENARIOS)
+    for outcome in outcomes:
+        if outcome.result is not None and outcome.not_applicable is None:
+            run = outcome.result.run
+            series.add(run.verdict, run.gaps, run.claims, outcome.name)
+        elif outcome.is_missed:
+            series.add("unknown", [NOT_TRIGGERED])
+    return series.conclude()

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import Injected
@@ -41,8 +42,9 @@ def with_fewer_instances(
 
     The steps of the others are gone, so each fault gets the time at which it began, and the node that its step chose.
     """
-    hosts, from_us = result.run.header["application"]["hosts"], result.data["application"]["faults_from_us"]
-    new_ids = dict.fromkeys(hosts) | {hosts[old]: hosts[new] for new, old in enumerate(instances)}
+    hosts, from_us = Facts.of(result.run.header).hosts, result.data["application"]["faults_from_us"]
+    new_ids: dict[int | None, int | None] = dict.fromkeys(hosts)
+    new_ids.update((hosts[old], hosts[new]) for new, old in enumerate(instances))
     fixed = {}
     for index, event in _injected(result.events).items():
         if index < len(faults) and (event.node not in hosts or new_ids[event.node] is not None):

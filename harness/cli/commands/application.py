@@ -195,7 +195,7 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
     options: `campaign_options`, --seed and those of the verdict; `schedules` may have a list of `Schedule`.
     report: prints more about a campaign, or returns more of its JSON.
     """
-    from fencepost.harness.application.running.series import NO_FAULTS, Series
+    from fencepost.harness.application.running.series import NO_FAULTS, ScheduleRunner
     from fencepost.harness.cli.commands import application_campaign, application_output
     from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.terminal.junit import remove_junit
@@ -216,7 +216,7 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
         allowed = ("virtual_time", "shrinks", "budget") if plan.is_exact else ()
         refuse([option.name for option in CAMPAIGN if option.name not in allowed], "use it with --runs")
         is_quiet = len(schedules) > 1 and not options["verbose"]
-        series = Series(plan, options["seed"], lambda: remove_junit(options["junit"]), is_quiet=is_quiet)
+        series = ScheduleRunner(plan, options["seed"], lambda: remove_junit(options["junit"]), is_quiet=is_quiet)
         outcomes = series.run_all(schedules or [Schedule(NO_FAULTS, [])])
         application_output.reduce_exact_failures(plan, outcomes, options)
     return application_output.conclude(outcomes, len(schedules) > 1, plan.name, options)

@@ -16,14 +16,14 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, applicable
 from fencepost.harness.application.running.generated_faults import application_kinds
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.application.running.series import Outcome, Series
+from fencepost.harness.application.running.series import Outcome, ScheduleRunner
 from fencepost.harness.application.shrinking.reduction import reduce_failures
 from fencepost.harness.cli.commands import application_output, campaign_output
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.search.campaign import available_cpus
 from fencepost.harness.search.results import UNLIMITED, Campaign
-from fencepost.harness.terminal import output
+from fencepost.harness.terminal import guarantees, output
 from fencepost.harness.terminal.failure import Failure
 from fencepost.harness.terminal.junit import remove_junit, write_junit
 from fencepost.harness.terminal.progress import Progress
@@ -44,7 +44,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
     jobs = options["jobs"] or (available_cpus() if plan.is_exact else 1)
     options = {**options, "first": first, "jobs": jobs}
     _check(plan, schedules, options)
-    series, files = Series(plan, 1, lambda: remove_junit(options["junit"]), is_quiet=True), _changed_at()
+    series, files = ScheduleRunner(plan, 1, lambda: remove_junit(options["junit"]), is_quiet=True), _changed_at()
     reference = series.run_without_faults()
     assert reference.result is not None
     if not _can_go_on(reference.result, series, schedules):
@@ -75,13 +75,14 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
     else:
         common = [f"in every run: {note}" for note in done.common_notes if note not in refusals]
         screen, remarks = Screen(verbose=options["verbose"]), [*refusals.values(), *common]
-        campaign_output.add_verdict(screen, done, _smallest(done, reduced), remarks)
-        if report is not None:
-            report(done, screen)
+        campaign_output.add_verdict(
+            screen, done, _smallest(done, reduced), remarks, add_table=lambda: report and report(done, screen)
+        )
         with screen.verbose_if(done.verdict == "invalid"):
             screen.listed("not run", notes, USEFUL)
             _add_checked(screen, done, reference.result)
         campaign_output.add_last_details(screen, done)
+        guarantees.add_rule_table(screen, done.conclusion().claims)
         screen.show(done.verdict)
     output.warn_unstored(done.unstored)
     minimal = {rule: one.run_directory for rule, one in reduced.items() if len(one.faults) < one.before}
@@ -115,7 +116,7 @@ def _changed_at() -> dict[str, int]:
     return times
 
 
-def _can_go_on(result: ApplicationResult, series: Series, schedules: Sequence[Schedule]) -> bool:
+def _can_go_on(result: ApplicationResult, series: ScheduleRunner, schedules: Sequence[Schedule]) -> bool:
     """Whether runs with faults can say anything. A busy machine may be less so in the next run."""
     is_busy = result.verdict == "unknown" and all(gap.kind.reported == GapKind.ENVIRONMENT for gap in result.run.gaps)
     has_steps = bool(schedules or (series.reference.profile and series.reference.profile.points))

@@ -6,13 +6,15 @@ from functools import reduce
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.policy.causes import ALLOWED
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.running.plan import Plan
-from fencepost.harness.application.running.series import NOT_APPLICABLE, Outcome
+from fencepost.harness.application.running.series import NOT_APPLICABLE, Outcome, combine
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
 from fencepost.harness.runs.replay import stored_results
-from fencepost.harness.terminal import junit, output
+from fencepost.harness.terminal import guarantees, junit, output
 from fencepost.harness.terminal.notes import shared_notes
 from fencepost.harness.terminal.progress import Progress
 from fencepost.harness.terminal.screen import DETAIL, IMPORTANT, USEFUL, Screen
@@ -23,8 +25,6 @@ from fencepost.histories.durations import clock, rounded_duration
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.plurals import count
 from fencepost.nemesis.core.events import APPLICATION, FAULT_BEGAN, FAULT_ENDED
-
-_NOT_TRIGGERED = "not triggered"
 
 
 def conclude(outcomes: Sequence[Outcome], is_table: bool, command: str, options: dict[str, Any]) -> int:
@@ -102,19 +102,21 @@ def _when(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> st
 
 
 def _print_results(outcomes: Sequence[Outcome], is_table: bool, as_json: bool, verbose: bool) -> str:
-    """Print one result, or that of several scenarios. Return the worst verdict; `unknown` if nothing applied."""
-    verdicts = [outcome.verdict for outcome in outcomes]
-    verdict = next((one for one in ("invalid", "unknown", "valid") if one in verdicts), "unknown")
+    """Print one result, or that of several scenarios. Return the verdict on all."""
+    conclusion = combine(outcomes)
+    verdict = conclusion.verdict
     runs, screen = list(map(_data, outcomes)), Screen(verbose=verbose)
     if as_json:
-        output.print_json({"verdict": verdict, "runs": runs} if is_table else runs[0])
+        output.print_json({"verdict": verdict, **conclusion.to_json(), "runs": runs} if is_table else runs[0])
     elif is_table and verbose:
-        _print_table(screen.page, outcomes, verdict)
+        _print_table(screen.page, outcomes, conclusion)
     elif is_table:
-        _add_scenarios(screen, outcomes, verdict)
+        _add_scenarios(screen, outcomes, conclusion)
     else:
         for outcome in outcomes:
             _add_outcome(screen, outcome, outcome.is_reference)
+    if not as_json:
+        guarantees.add_rule_table(screen, conclusion.claims)
     screen.show(verdict)
     output.warn_unstored(run["unstored"] for run in runs)
     return verdict
@@ -133,9 +135,10 @@ def _add_outcome(screen: Screen, outcome: Outcome, is_named: bool) -> None:
     summary.add_stored(screen, shrunk or result.data)
 
 
-def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], verdict: str) -> None:
+def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conclusion) -> None:
     """Add the verdict on several scenarios, the first that has this verdict unless it is VALID, and the others."""
-    _add_total(screen, outcomes, verdict)
+    verdict = conclusion.verdict
+    _add_total(screen, outcomes, conclusion)
     by_verdict: dict[str, list[Outcome]] = {"invalid": [], "unknown": [], "valid": [], NOT_APPLICABLE: []}
     for outcome in outcomes:
         by_verdict[outcome.verdict].append(outcome)
@@ -151,6 +154,7 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], verdict: str) ->
     refusals = dict.fromkeys(line for run in runs for line in run["application"]["refusals"])
     if verdict == "valid":
         _add_totals(screen, [_data(outcome) for outcome in by_verdict["valid"]], refusals)
+        output.add_unchecked(screen, verdict, conclusion.claims)
     elif told := next((one for one in by_verdict[verdict] if one.result is not None), None):
         own = _data(told)["application"]["refusals"]
         output.add_caveats(screen, verdict, "note", [line for line in refusals if line not in own])
@@ -169,7 +173,6 @@ def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Col
     screen.caveats("note", notes + ([f"allowed damage in {', '.join(allowed)}"] if allowed else []))
     output.add_tolerated(screen, "valid", (loss for run in runs for loss in run["excused"]))
     summary.add_not_checked(screen, about)
-    output.add_unchecked(screen, "valid", [one for run in runs for one in run["unchecked"]])
     screen.listed("checked", [summary.totals_words(about)])
 
 
@@ -181,25 +184,29 @@ def _by_reason(outcomes: Iterable[Outcome]) -> str:
     return "; ".join(", ".join(same) + (f" ({reason})" if reason else "") for reason, same in names.items())
 
 
-def _add_total(screen: Screen, outcomes: Sequence[Outcome], verdict: str) -> None:
+def _add_total(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conclusion) -> None:
     verdicts = [outcome.verdict for outcome in outcomes]
-    left_out = verdicts.count(NOT_APPLICABLE)
+    left_out, verdict = verdicts.count(NOT_APPLICABLE), conclusion.verdict
+    faults = f" {guarantees.faults_words(guarantees.faults_in(conclusion.claims))}" if verdict == "valid" else ""
     screen.heading(
         (verdict.upper(), output.COLOURS[verdict]),
-        f": {verdicts.count('valid')} of {count(len(outcomes) - left_out, 'scenario')} passed",
+        f": {verdicts.count('valid')} of {count(len(outcomes) - left_out, 'scenario')} passed{faults}",
         f"; {left_out} not applicable." if left_out else ".",
     )
+    output.add_guarantees(screen, verdict, conclusion.claims)
+    if verdict == "unknown" and "unknown" not in verdicts:
+        screen.listed("unknown", [gap.message for gap in conclusion.gaps])
 
 
 def _add_triggered(screen: Screen, outcomes: Sequence[Outcome]) -> None:
     applicable = [one for one in outcomes if one.verdict != NOT_APPLICABLE]
-    happened = [one.name for one in applicable if _why(one) != _NOT_TRIGGERED]
+    happened = [one.name for one in applicable if not _is_not_triggered(_data(one))]
     if 0 < len(happened) < len(applicable):
         advice = f"to leave out those that were not triggered: --schedule {','.join(happened)}"
         screen.listed("advice", [advice], USEFUL + 0.9)
 
 
-def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> None:
+def _print_table(page: Printer, outcomes: Sequence[Outcome], conclusion: Conclusion) -> None:
     """Print every run in full, then a table of all."""
     for outcome in outcomes:
         _add_outcome(screen := Screen(page, verbose=True), outcome, is_named=True)
@@ -214,7 +221,7 @@ def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> No
         ],
     )
     page.line()
-    _add_total(screen := Screen(page, verbose=True), outcomes, verdict)
+    _add_total(screen := Screen(page, verbose=True), outcomes, conclusion)
     _add_triggered(screen, outcomes)
     screen.show()
 
@@ -222,7 +229,7 @@ def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> No
 def _data(outcome: Outcome) -> dict[str, Any]:
     """A scenario that was not run has the fields that programs read of every run."""
     about = {"scenarios": [outcome.name], "faults": [], "failures": [], "notes": []}
-    empty = {"violations": [], "gaps": [], "evidence": {"gaps": []}, "application": about}
+    empty = {"violations": [], "claims": [], "gaps": [], "evidence": {"gaps": []}, "application": about}
     data = (
         empty | dict.fromkeys(("run_directory", "replay", "unstored"))
         if outcome.result is None
@@ -230,6 +237,12 @@ def _data(outcome: Outcome) -> dict[str, Any]:
     )
     data = data if outcome.reduced is None else data | {"shrunk": asdict(outcome.reduced)}
     return {"schedule": outcome.name, **data, "verdict": outcome.verdict, "not_applicable": outcome.not_applicable}
+
+
+def _is_not_triggered(data: dict[str, Any]) -> bool:
+    """Whether the scenario did not happen, and nothing worse did."""
+    about = data["application"]
+    return bool(about["missed_scenarios"]) and not data["violations"] and not about["failures"]
 
 
 def _why(outcome: Outcome) -> str:
@@ -240,15 +253,15 @@ def _why(outcome: Outcome) -> str:
         return ", ".join(rules(data["violations"]))
     if data["application"]["failures"]:
         return "the command failed"
-    if data["application"]["missed_scenarios"]:
-        return _NOT_TRIGGERED
+    if _is_not_triggered(data):
+        return "not triggered"
     if data["gaps"]:
         return str(data["gaps"][0]["kind"]).replace("-", " ")
     return "with allowed damage" if _has_allowed_damage(data) else ""
 
 
 def _has_allowed_damage(data: Mapping[str, Any]) -> bool:
-    return any(note.startswith("allowed") for note in data["application"]["notes"])
+    return any(ALLOWED.name in claim["waived"] for claim in data["claims"])
 
 
 def junit_cases(outcomes: Sequence[Outcome]) -> Iterator[junit.Case]:

@@ -17,12 +17,12 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig, trouble_class
+from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig, reason_class
 from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.soak import SeedRange, Total
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import TRANSACTIONS
-from fencepost.harness.terminal import junit, output
+from fencepost.harness.terminal import guarantees, junit, output
 from fencepost.harness.terminal.failure import Failure
 from fencepost.harness.terminal.notes import by_reason_words
 from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
@@ -74,7 +74,9 @@ def print_campaign(
     notes = [*cluster.surprises, *(f"in every run: {note}" for note in campaign.common_notes)]
     add_verdict(screen, campaign, smallest, notes, warnings)
     with screen.verbose_if(campaign.verdict == "invalid"):
-        screen.listed("checked", [checked_words(campaign.coverage.checked)])
+        screen.listed(
+            "checked", [checked_words(campaign.coverage.checked)], VERBOSE if campaign.verdict == "valid" else ALWAYS
+        )
         screen.listed("runs", [_runs_words(campaign)], USEFUL + 0.5)
         output.add_cluster(screen, cluster)
         first, *others = coverage_words(campaign.coverage.to_data(), *_known(campaign))
@@ -85,6 +87,7 @@ def print_campaign(
         output.add_downtime(screen, campaign.away.to_data(), cluster.times_divided_by)
     add_last_details(screen, campaign)
     _add_next(screen, campaign)
+    guarantees.add_rule_table(screen, campaign.conclusion().claims)
     screen.show(campaign.verdict)
 
 
@@ -106,15 +109,20 @@ def add_verdict(
     smallest: Mapping[str, Failure],
     notes: Sequence[str],
     warnings: Sequence[str] = (),
+    add_table: Callable[[], object] = lambda: None,
 ) -> None:
-    """Add the verdict, the failures, the unknown seeds, and what qualifies the verdict.
+    """Add the verdict, what has held or failed, the unknown seeds, and what qualifies the verdict.
 
     smallest: by rule, the failures to tell instead of those of the seeds.
+    add_table: adds the subject's own table of guarantees.
     """
-    verdict = campaign.verdict
+    conclusion = campaign.conclusion()
+    verdict = conclusion.verdict
     screen.heading((verdict.upper(), output.COLOURS[verdict]), f": {verdict_words(campaign)}", hang=9)
+    output.add_guarantees(screen, verdict, conclusion.claims)
     _add_failures(screen, campaign, dict(smallest))
     _add_unknown(screen, campaign)
+    add_table()
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
     if screen.verbose:
@@ -124,7 +132,7 @@ def add_verdict(
     elif verdict != "invalid":
         screen.caveats("tolerated", by_reason_words(campaign.expected_losses, "expected loss"))
     with screen.verbose_if(verdict == "invalid"):
-        output.add_unchecked(screen, verdict, campaign.unchecked)
+        output.add_unchecked(screen, verdict, conclusion.claims)
 
 
 def add_last_details(screen: Screen, campaign: Campaign) -> None:
@@ -187,12 +195,12 @@ def _add_unknown(screen: Screen, campaign: Campaign) -> None:
     """Group the unknown seeds by their reason, ignoring numbers in it. Add the lowest seed of each group."""
     firsts: dict[str, SeedOutcome] = {}
     for outcome in campaign.outcomes.values():
-        if (trouble := trouble_class(outcome)) is not None and not campaign.config.is_left_out(outcome.trouble):
-            firsts.setdefault(trouble, outcome)
-    for place, (trouble, first) in enumerate(firsts.items()):
-        others, is_told = campaign.troubles[trouble] - 1, place == 0 and campaign.verdict == "unknown"
+        if (reason := reason_class(outcome)) is not None and not campaign.config.sets_aside(outcome):
+            firsts.setdefault(reason, outcome)
+    for place, (reason, first) in enumerate(firsts.items()):
+        others, is_told = campaign.reasons[reason] - 1, place == 0 and campaign.verdict == "unknown"
         more = f"   (and {count(others, 'more seed')} like it)" if others else ""
-        row = screen.listed("unknown", [f"seed {first.seed}: {first.trouble}{more}"], ALWAYS if is_told else IMPORTANT)
+        row = screen.listed("unknown", [f"seed {first.seed}: {first.reason}{more}"], ALWAYS if is_told else IMPORTANT)
         if is_told or screen.verbose:
             add_details(screen, first.details)
         screen.command("replay", replay_of(campaign, first), ALWAYS if is_told else USEFUL + 0.9, below=row)
@@ -208,19 +216,17 @@ def verdict_words(campaign: Campaign) -> str:
         return f"{failed} of {count(runs, 'run')} broke a rule ({broken})" + (
             f": {caught}." if campaign.config.sought else "."
         )
-    evidence = campaign.evidence()
-    if unknown > sum(evidence.left_out.values()):
+    if unknown > campaign.series.set_aside.total():
         return f"{unknown} of {count(runs, 'run')} could not be checked; no other broke a rule."
-    faults = count(sum(campaign.coverage.faults.values()), "fault")
-    each = f" of {duration(spec.duration_us)} each" if campaign.config.subject is None else ""
-    words = f"{count(runs - unknown, 'run')}{each}, with {faults}, broke no rule"
     if campaign.interrupted:
         return f"interrupted after {campaign.runs_words()}, none of which broke a rule."
-    if evidence.reasons:
-        return f"{evidence.reasons[0]}."
+    conclusion = campaign.conclusion()
+    if conclusion.gaps:
+        return f"{conclusion.gaps[0].message}."
+    words = guarantees.runs_words(runs - unknown, guarantees.faults_in(conclusion.claims))
     if unknown:
         words += f" ({unknown} more had no fault injected)"
-    return f"{words}: {joined(spec.bugs)} was not caught." if campaign.config.sought else f"{words}."
+    return f"{words}: {joined(spec.bugs)} was not caught" if campaign.config.sought else words
 
 
 def _add_next(screen: Screen, campaign: Campaign) -> None:
@@ -307,9 +313,9 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
             for rule, kept in campaign.failures_by_rule().items()
         ],
         "unknown": StreamedArray(
-            lambda: ({"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes() if outcome.trouble)
+            lambda: ({"seed": outcome.seed, "why": outcome.reason} for outcome in outcomes() if outcome.reason)
         ),
-        "evidence": campaign.evidence().to_json(),
+        **campaign.conclusion().to_json(),
         "digests": StreamedObject(lambda: ((str(outcome.seed), outcome.digest) for outcome in outcomes())),
         "coverage": campaign.coverage.to_data(),
         "found": StreamedArray(lambda: (outcome.seed for outcome in failures() if campaign.is_found(outcome))),
@@ -345,11 +351,10 @@ def junit_cases(
         valid += outcome.verdict == "valid"
         if outcome.verdict == "valid" and valid > _MOST_VALID_CASES:
             continue
-        is_left_out = outcome.verdict == "unknown" and campaign.config.is_left_out(outcome.trouble)
         results = {
-            "verdict": junit.SKIPPED if is_left_out else outcome.verdict,
+            "verdict": junit.SKIPPED if campaign.config.sets_aside(outcome) else outcome.verdict,
             "violations": outcome.violations,
-            "evidence": {"gaps": [outcome.trouble or ""]},
+            "evidence": {"gaps": [outcome.reason or ""]},
             "excused": outcome.excused,
             "notes": [*notes, *outcome.notes],
         }
@@ -364,7 +369,7 @@ def junit_cases(
     if valid > _MOST_VALID_CASES:
         yield junit.Case(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
     if campaign.verdict == "unknown" or campaign.interrupted:
-        reasons = (*campaign.evidence().reasons, *([campaign.stopped] if campaign.stopped else []))
+        reasons = (*campaign.conclusion().evidence.reasons, *([campaign.stopped] if campaign.stopped else []))
         yield junit.Case("the whole campaign", "unknown", reasons[0], (*reasons, f"replay: {typed_command()}"))
     elif campaign.stopped == TIME_IS_UP and campaign.done < campaign.seeds:
         why = f"{TIME_IS_UP} after {campaign.runs_words('seed')}"

@@ -122,7 +122,9 @@ def _choose_defaults(options: dict[str, Any]) -> None:
 
 def _fail(why: str, options: Mapping[str, Any]) -> int:
     """Give the verdict about a driver that has not even described its library."""
-    from fencepost.checkers.core.gaps import GapKind
+    from fencepost.checkers.core.claims import Claim, ClaimKind
+    from fencepost.checkers.core.conclusion import Conclusion
+    from fencepost.checkers.core.gaps import Gap, GapKind
     from fencepost.harness.client.table import Table
     from fencepost.harness.terminal import junit, output
     from fencepost.harness.text.printer import Printer
@@ -130,8 +132,7 @@ def _fail(why: str, options: Mapping[str, Any]) -> int:
     data: dict[str, Any] = {
         "verdict": "unknown",
         "violations": [],
-        "gaps": [{"kind": GapKind.COMMAND_FAILED.value, "message": why}],
-        "evidence": {"checked": {}, "left_out": {}, "gaps": [why]},
+        **Conclusion.of([Claim(ClaimKind.COMPLETE_RUN, gaps=[Gap(GapKind.COMMAND_FAILED, why)])]).to_json(),
         "checkers": [],
         "excused": [],
     }

@@ -20,7 +20,7 @@ def comparison_data(run_directory: Path, real: RealRun, comparison: Comparison) 
         "verdict": comparison.verdict,
         "run_directory": str(run_directory),
         "mode": real.spec.mode,
-        "release": real.header.get("release"),
+        "release": real.header.release,
         "seeds": comparison.seeds,
         "faults": len(real.faults),
         "tolerance_us": comparison.tolerance_us,
@@ -49,7 +49,7 @@ def print_comparison(run_directory: Path, real: RealRun, comparison: Comparison)
             page.table([head, "real", "model", "see"], rows)
     page.line()
     nodes, faults = shape_words(real.spec.mode, real.spec.shape), count(len(real.faults), "fault")
-    page.listed("run", [f"{run_directory}: Kafka {real.header.get('release')}, {nodes}, {faults}"])
+    page.listed("run", [f"{run_directory}: Kafka {real.header.release}, {nodes}, {faults}"])
     tolerance = f"{comparison.tolerance_us / 1_000_000:.1f} s, because of polling and this machine's load"
     page.listed("model", [f"{count(comparison.seeds, 'seed')}; recovery times may differ by {tolerance}"])
     agreed = [f"{_HEADS[kind]}: {number:,}" for kind, number in comparison.agreed.items() if number]

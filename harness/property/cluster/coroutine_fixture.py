@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any, Self
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.checkers.core.series import is_by_chance
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.arguments import read_time_us
 from fencepost.harness.application.deployment.course import Verification
@@ -180,7 +181,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     for ending in endings.values():
         if ending.value is not None and not set(ending.error).isdisjoint(_NOT_FAILURES):
             raise ending.value
-    if any(ending.error for ending in endings.values()) or not _passes(run, result, cluster.course.gaps):
+    if any(ending.error for ending in endings.values()) or not _passes(run, result):
         errors = [ending.text for ending in endings.values() if ending.error]
         raise AssertionError(
             "\n".join(
@@ -191,19 +192,17 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 
 
-def _passes(run: Run, result: ApplicationResult, own_gaps: Sequence[Gap]) -> bool:
-    """An example is set aside if no generated fault has begun, or a consumer got nothing. The test fails if all are."""
+def _passes(run: Run, result: ApplicationResult) -> bool:
+    """An example is set aside if no generated fault has begun, or a consumer got nothing. Too many fail the test."""
     is_generated = bool(run.faults) and all(isinstance(one, dict) and "draws" in one for one in run.faults)
     has_no_fault = is_generated and not injected_faults(result.events)
-    unread = [gap.message for gap in own_gaps if gap.kind == GapKind.NOTHING_RECEIVED]
-    if not (has_no_fault or unread):
-        note_tested(_RUNS)
-        return result.verdict == "valid"
-    is_clean = result.verdict != "invalid" and all(
-        (has_no_fault and gap.kind == GapKind.FAULT_MISSED) or gap.kind == GapKind.NOTHING_RECEIVED
-        for gap in result.run.gaps
-    )
-    return is_clean and defer(_RUNS, unread[0] if unread else _NONE_INJECTED)
+    by_chance = [GapKind.NOTHING_RECEIVED, *([GapKind.NO_FAULT, GapKind.FAULT_MISSED] if has_no_fault else [])]
+    gaps = result.run.gaps
+    if result.verdict == "unknown" and is_by_chance(gaps, by_chance):
+        unread = [gap.message for gap in gaps if gap.kind == GapKind.NOTHING_RECEIVED]
+        return defer(_RUNS, unread[0] if unread else _NONE_INJECTED)
+    note_tested(_RUNS)
+    return result.verdict == "valid"
 
 
 def _words(plan: Plan, run: Run, time: _TestTime, result: ApplicationResult, notes: Sequence[str]) -> str:

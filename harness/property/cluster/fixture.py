@@ -11,8 +11,9 @@ from typing import Any
 from hypothesis import currently_in_test_context
 
 from fencepost.checkers.core.findings import VALID
-from fencepost.checkers.kafka.run.asked_operations import OPT_OUT
-from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED, injected_faults
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.series import is_by_chance
+from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
 from fencepost.harness.analysis.skips import skip_line, skipped_faults
 from fencepost.harness.property.cluster.failed_runs import store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults, check_written, read_faults
@@ -103,7 +104,7 @@ class ClusterRun:
         """Raise ClusterFailure unless the verdict is `valid`. The verdict `unknown` also fails.
 
         A Hypothesis example in which no generated fault was injected, or whose operations tested nothing, is set aside.
-        The test fails if all examples are.
+        The test fails if too many examples are.
         """
         __tracebackhide__ = True
         if not self._passes():
@@ -114,18 +115,21 @@ class ClusterRun:
 
     def _passes(self) -> bool:
         """Return whether the run is valid or is set aside, and count what it has tested."""
-        result, reasons = self.result, self.result.evidence.reasons
-        if reasons == [NO_FAULT_INJECTED] and not self.rules and self._is_generated and defer(_FAULTS, reasons[0]):
-            return True
-        is_idle = bool(reasons) and not self.rules and all(reason.endswith(OPT_OUT) for reason in reasons)
-        is_set_aside = is_idle and currently_in_test_context()
-        if injected_faults(result.events) or not (self.verdict == VALID or is_set_aside):
+        result = self.result
+        by_chance = [GapKind.IDLE_WORKLOAD, *([GapKind.NO_FAULT] if self._is_generated else [])]
+        is_set_aside = currently_in_test_context() and not self.rules and is_by_chance(result.gaps, by_chance)
+        if result.verdict != VALID and not is_set_aside:
+            self._count(_FAULTS, None)
+            self._count(_OPERATIONS, None)
+            return False
+        if injected_faults(result.events):
             self._count(_FAULTS, None)
         elif self.expects_faults or result.spec.faults:
-            self._count(_FAULTS, NO_FAULT_INJECTED if result.spec.faults else _EMPTY)
-        if "asked_operations" in result.header:
-            self._count(_OPERATIONS, reasons[0] if is_idle else None)
-        return self.verdict == VALID or is_set_aside
+            self._count(_FAULTS, NO_FAULT_INJECTED.message if result.spec.faults else _EMPTY)
+        if result.header.asked_operations:
+            idle = [gap.message for gap in result.gaps if gap.kind == GapKind.IDLE_WORKLOAD]
+            self._count(_OPERATIONS, idle[0] if idle else None)
+        return True
 
     def _count(self, subject: str, untested: str | None) -> None:
         """Count this example for a subject. untested: why it has not tested the subject, or None."""

@@ -32,7 +32,7 @@ from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException
 from hypothesis.stateful import RuleBasedStateMachine, rule
 
-from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun, expect_transactions, run_for_test
 from fencepost.harness.property.cluster.given_faults import check_written, read_faults
 from fencepost.harness.property.cluster.machine_settings import settings_of

@@ -61,6 +61,8 @@ class RealCluster:
         self.clock = clock
         self.recorder = recorder
         self.gaps: list[str] = []
+        #: The positions of the faults whose time has come.
+        self.fired_faults: list[int] = []
         self.recovery_checked = True
         self.warnings: list[str] = []
         self._links = None if sandbox.link_control is None else Links(sandbox.link_control)

@@ -21,10 +21,12 @@ from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, check_duratio
 from fencepost.harness.terminal.output import warn_unstored
 from fencepost.harness.terminal.progress import Progress
 from fencepost.histories.errors import FencepostError, InputError, StoreError
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.nemesis.core.events import is_general
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.generators.selection import named_kinds
 
 
 class Target(Protocol):
@@ -59,10 +61,10 @@ class Target(Protocol):
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         """Return a random schedule with these kinds of fault."""
 
-    def header(self, cluster: Any) -> dict[str, Any]:
+    def header(self, cluster: Any) -> Header:
         """Return entries for the history's header, after the run. `release` is the servers' version."""
 
-    def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+    def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
         """Return the lines to print with the verdict, by label."""
 
 
@@ -132,9 +134,9 @@ def real_run(
                 finally:
                     watch.begin("cleaning up")
                     left += cluster.clean_up()
-            named = [name.strip() for name in request.selection.split(",")]
-            cluster.gaps += _kinds_missed(cluster, [kind for kind in kinds if kind in named])
-            result = check_run(cluster, spec, {**target.header(cluster), "excuses": request.excuses}, watch)
+            named = named_kinds(request.selection) if request.faults is None else []
+            header = target.header(cluster).updated(Header(excuses=request.excuses, named_faults=named))
+            result = check_run(cluster, spec, header, watch)
         data = {**_stored(target, cluster, result, store), "left_behind": left}
         yield result, data
     warn_unstored([data["unstored"], "interrupted" if interrupted.is_set() else None])
@@ -149,16 +151,6 @@ def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> No
         raise RedactedError(error, secrets) from None
     for host in cluster.sandbox.hosts.values():
         host.disk.mark_synced()
-
-
-def _kinds_missed(cluster: RealCluster, named: Sequence[str]) -> list[str]:
-    """Return a gap for each kind of --faults that was attempted but never injected, or one if none was attempted."""
-    tried = [event for event in cluster.recorder.events if event.type == FAULT and event.f in named]
-    if named and not tried:
-        return ["none of the faults that --faults names was due; give a longer --duration"]
-    injected = {event.f for event in tried if event.error is None}
-    missed = {event.f: event.error for event in tried if event.f not in injected}
-    return [f"--faults names {kind}, but none was injected: {why}" for kind, why in missed.items()]
 
 
 def _stored(target: Target, cluster: RealCluster, result: RealRunResult, store: Path) -> dict[str, Any]:

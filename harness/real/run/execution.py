@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
 
+from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.run.spec import RealRunSpec
@@ -17,6 +18,7 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.spec import asked_in_header
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import StoreError
+from fencepost.histories.header import Header
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds.kind import servers
@@ -40,7 +42,7 @@ class RealRunResult(RunResult):
     spec: RealRunSpec  # type: ignore[assignment]  # it has the fields that the store and the reports use
 
     def under_test(self) -> dict[str, Any]:
-        return {"release": self.header["release"], "times_divided_by": 1}
+        return {"release": self.header.release, "times_divided_by": 1}
 
 
 class Clients(Protocol):
@@ -91,6 +93,7 @@ def execute(
     clock = cluster.clock
     faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(spec.faults)]
     injector = Injector(cluster, faults, lambda index: Stream(spec.seed, f"fault {index}"))
+    cluster.fired_faults = injector.fired
     _skip_missing_nodes(cluster, faults, injector)
     healed = threading.Event()
 
@@ -178,9 +181,7 @@ def _poll_loop(cluster: RealCluster) -> None:
         cluster.gaps.append(f"the observer of the servers failed: {type(error).__name__}: {error}")
 
 
-def check_run(
-    cluster: RealCluster, spec: RealRunSpec, header: dict[str, Any], watch: ProgressListener
-) -> RealRunResult:
+def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: ProgressListener) -> RealRunResult:
     """Check the run's history. header: the target's entries for the history's header.
 
     The servers are killed first, so that the checkers have the whole machine.
@@ -191,19 +192,19 @@ def check_run(
     if spec.is_scenario:
         heal = next((event for event in events if event.f == "heal"), events[-1])
         spec = replace(spec, duration_us=round(heal.time_us, -5))
-    whole = {
-        "mode": spec.mode,
-        "seed": spec.seed,
-        "target": spec.target,
-        "controllers": list(cluster.controllers),
-        "brokers": list(cluster.brokers),
-        "zookeepers": list(cluster.zookeepers),
-        "clients": list(cluster.client_ids),
-        **asked_in_header(spec.faults),
-        **header,
-    }
-    if cluster.gaps:
-        whole |= {"gaps": list(dict.fromkeys(cluster.gaps)), "recovery_checked": cluster.recovery_checked}
+    whole = Header(
+        mode=spec.mode,
+        seed=spec.seed,
+        target=spec.target,
+        controllers=list(cluster.controllers),
+        brokers=list(cluster.brokers),
+        zookeepers=list(cluster.zookeepers),
+        clients=list(cluster.client_ids),
+        fired_faults=sorted(cluster.fired_faults),
+        gaps=list(dict.fromkeys(cluster.gaps)),
+        recovery_checked=cluster.recovery_checked,
+    )
+    whole = with_claims(whole.updated(asked_in_header(spec.faults)).updated(header))
     return finish(partial(RealRunResult, spec, end_us=round(events[-1].time_us, -5)), whole, events, watch=watch)
 
 

@@ -15,6 +15,7 @@ from fencepost.harness.real.zookeeper.session import TIMEOUT_S
 from fencepost.harness.real.zookeeper.staleness import staleness
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import ZkState
 from fencepost.model.configuration.shape import Shape
@@ -73,13 +74,13 @@ class ZooKeeperTarget:
         )
         return [_for_servers(fault) for fault in random_schedule(seed, timing, kinds)]
 
-    def header(self, cluster: Ensemble) -> dict[str, Any]:
-        return {"release": f"ZooKeeper {cluster.version}"}
+    def header(self, cluster: Ensemble) -> Header:
+        return Header(release=f"ZooKeeper {cluster.version}")
 
-    def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+    def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
         leaders = [event for event in events if isinstance(event, ZkState) and event.state == "leading"]
         return {
-            "release": [header["release"]],
+            "release": [header.release],
             "leaders": [", ".join(f"{event.node} from {seconds(event.time_us)}" for event in leaders)],
             "old": staleness(events),
         }

@@ -5,7 +5,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.analysis.causes.subject import Subject
-from fencepost.harness.analysis.past import Past
+from fencepost.harness.analysis.facts.remarks import remarks_on
+from fencepost.harness.analysis.past import Past, RemarkKind
 from fencepost.harness.report.panels.logs import log_panel
 from fencepost.harness.report.panels.tables import Moment, controller_panel, group_panel, transaction_panel
 from fencepost.histories import vocabulary as ev
@@ -22,10 +23,24 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
     owners = [key for key in subject.keys if key not in subject.partitions]
     found = [panel(past, key, moments) for key in owners for panel in (group_panel, transaction_panel)]
     found += [log_panel(past, partition, moments, steps) for partition in shown_partitions(past, subject)[:_MAX_LOGS]]
-    is_deposed = any("no longer the controller" in remark for step in steps for remark in step["remarks"])
+    is_deposed = any(_shows_deposed_controller(past, step) for step in steps)
     if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):
         found.append(controller_panel(past, subject, moments))
     return [panel for panel in found if panel is not None]
+
+
+def _shows_deposed_controller(past: Past, step: Mapping[str, Any]) -> bool:
+    """Stored steps have only the words of their remarks, so this asks the history."""
+    if step["kind"] != "contrary":
+        return False
+    events = [event for event in past.events if event.index in step["events"]]
+    if any(remark.kind is RemarkKind.DEPOSED for event in events for remark in remarks_on(past, event, ())):
+        return True
+    if step["message"] is None:
+        return False
+    sender, sent_us, _, _ = step["message"]
+    before = next((event.index for event in past.events if event.time_us > sent_us), step["position"])
+    return past.successor(sender, before) is not None
 
 
 def shown_partitions(past: Past, subject: Subject) -> list[str]:

@@ -150,7 +150,7 @@ def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Momen
 
 def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) -> dict[str, Any] | None:
     """Return each node's role and epoch in its own view."""
-    ensemble, brokers = past.header.get("zookeepers") or (), past.header.get("brokers") or ()
+    ensemble, brokers = past.header.zookeepers, past.header.brokers
     is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not past.quorum
     others = [*past.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
 

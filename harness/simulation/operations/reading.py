@@ -7,6 +7,7 @@ from typing import Any
 from fencepost.harness.simulation.operations.kinds import ASKED, COMMON, KINDS, REPETITION, Field, OperationKind
 from fencepost.harness.simulation.operations.values import WrongValueError
 from fencepost.histories.errors import InputError
+from fencepost.histories.header import Header
 from fencepost.histories.suggestions import did_you_mean, nearest
 from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND
 from fencepost.nemesis.core.spellings import stored_times
@@ -123,21 +124,30 @@ def _read(field: Field, value: Any, where: str) -> Any:
         raise InputError(f"{where}: {field.name} is {value!r:.60}; it must be {allowed}") from None
 
 
-def purposes_in_header(workload: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Return the header fields about the operations that are `asked`. Empty fields are left out.
-
-    `asked_operations`, `service_operations`: see `checkers.kafka.run.asked_operations`.
-    `asked_acks`: the values other than -1 with which they produce. `optional_writes`: every produce may fail.
-    """
+def workload_in_header(workload: Sequence[Mapping[str, Any]]) -> Header:
+    """Return the header fields that describe the workload."""
     asked = [operation for operation in workload if operation.get("asked")]
     added = Counter(purpose for one in workload if one.get("quiet") == "service" for purpose in _purposes(one))
-    fields = {
-        "asked_operations": sorted({purpose for one in asked for purpose in _purposes(one)}),
-        "service_operations": dict(added) if asked else {},
-        "optional_writes": {one.get("asked") for one in workload if one["f"] == "produce"} == {False},
-        "asked_acks": sorted({one["acks"] for one in asked if one.get("acks", -1) != -1}),
-    }
-    return {name: value for name, value in fields.items() if value}
+    final_reads = {f"{one['topic']}-{one['partition']}" for one in workload if one["f"] == "final-read"}
+    return Header(
+        scheduled_operations=len(workload),
+        operations=sorted({operation["f"] for operation in workload}),
+        has_final_reads=bool(final_reads),
+        final_reads=sorted(final_reads),
+        final_offsets=_final_offsets(workload),
+        asked_operations=sorted({purpose for one in asked for purpose in _purposes(one)}),
+        service_operations=dict(added) if asked else {},
+        optional_writes={one.get("asked") for one in workload if one["f"] == "produce"} == {False},
+        asked_acks=sorted({one["acks"] for one in asked if one.get("acks", -1) != -1}),
+    )
+
+
+def _final_offsets(workload: Sequence[Mapping[str, Any]]) -> dict[str, list[str]]:
+    by_group: dict[str, list[str]] = {}
+    for one in workload:
+        if one["f"] == "final-offsets":
+            by_group.setdefault(one["group"], []).extend(f"{topic}-{index}" for topic, index in one["partitions"])
+    return by_group
 
 
 def _purposes(operation: Mapping[str, Any]) -> list[str]:

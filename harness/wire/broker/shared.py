@@ -32,6 +32,7 @@ class SharedContext:
     gaps: why the run does not show what Kafka would have done; see `note_gap`.
     users: those of the spec. Without any, there is no SASL. credentials: those of SCRAM, by user and mechanism.
     refused: why a connection was closed -> how often. shut_out: those reasons that are about TLS or a login.
+    unsupported: those that are about a request or a version which the cluster does not have.
     """
 
     def __init__(self, spec: WireSpec, config: EffectiveConfig, versions: Mapping[int, range]) -> None:
@@ -50,6 +51,7 @@ class SharedContext:
         self.vault = Vault(spec.users, self.credentials, versions, self.max_frame_bytes)
         self.refused: Counter[str] = Counter()
         self.shut_out: dict[str, None] = {}
+        self.unsupported: set[str] = set()
         #: The real time at virtual time 0. It moves if virtual time is skipped, but the one for logs must not.
         self._origin_ms = self._log_origin_ms = 0
         self._uuids: dict[str, bytes] = {}

@@ -21,6 +21,10 @@ class MalformedError(Exception):
     """The bytes do not follow the protocol. Kafka closes the connection."""
 
 
+class UnsupportedRequestError(MalformedError):
+    """The cluster does not have the API, or that version of it."""
+
+
 class Message(SimpleNamespace):
     """A request or a part of one. It has the fields of its version, under kio's names."""
 

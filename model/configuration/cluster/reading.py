@@ -6,7 +6,7 @@ All nodes of the model share one configuration. `applied` chooses its values.
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from fencepost.model.configuration.checked import GivenProperties
+from fencepost.model.configuration.checked import AboutEnsemble, AboutRacks, GivenProperties, WouldNotStart
 from fencepost.model.configuration.cluster.applied import Node, applied_properties
 from fencepost.model.configuration.known import LOG_DIRECTORIES
 from fencepost.model.configuration.migration import Precondition, migration_preconditions
@@ -127,14 +127,18 @@ def _with_racks(cluster: GivenCluster, shapes: list[NodeShape]) -> GivenCluster:
     brokers = [shape for shape in shapes if shape.roles != {"controller"} or cluster.combined]
     if len(brokers) != cluster.brokers:
         cluster.given.remarks.append(
-            "broker.rack is not known for every broker, so the run has no racks; give the files of all brokers"
+            AboutRacks(
+                "broker.rack is not known for every broker, so the run has no racks; give the files of all brokers"
+            )
         )
         return cluster
     cluster.given.not_modelled.remove("broker.rack")
     if cluster.controllers and len({shape.rack is None for shape in brokers}) > 1:
         cluster.given.remarks.append(
-            f"broker.rack is set for {sum(bool(shape.rack) for shape in brokers)} of "
-            f"{len(brokers)} brokers; KRaft counts the others as one more rack"
+            AboutRacks(
+                f"broker.rack is set for {sum(bool(shape.rack) for shape in brokers)} of "
+                f"{len(brokers)} brokers; KRaft counts the others as one more rack"
+            )
         )
     controller_racks = _racks(isolated) if len(isolated) == cluster.controllers else ()
     return replace(cluster, racks=_racks(brokers), controller_racks=controller_racks)
@@ -152,16 +156,24 @@ def _with_ensemble(cluster: GivenCluster, nodes: list[Node]) -> GivenCluster:
     servers, remarks = shape.zookeepers, cluster.given.remarks
     if len(servers) == 1 and not servers[0].startswith(("localhost:", "127.", "[::1]")):
         remarks.append(
-            f"{source}: zookeeper.connect names one host, which counts as one ZooKeeper server; if it is a "
-            "load balancer or a name for several servers, give their number with --zookeepers"
+            AboutEnsemble(
+                f"{source}: zookeeper.connect names one host, which counts as one ZooKeeper server; if it is a "
+                "load balancer or a name for several servers, give their number with --zookeepers"
+            )
         )
     if len(servers) > MAX_ZOOKEEPERS:
         remarks.append(
-            f"{source}: zookeeper.connect names {len(servers)} servers; the model has at most "
-            f"{MAX_ZOOKEEPERS}, so the run has {MAX_ZOOKEEPERS}"
+            AboutEnsemble(
+                f"{source}: zookeeper.connect names {len(servers)} servers; the model has at most "
+                f"{MAX_ZOOKEEPERS}, so the run has {MAX_ZOOKEEPERS}"
+            )
         )
     if len({len(other.zookeepers) for _, _, other in nodes if other.zookeepers}) > 1:
-        remarks.append(f"zookeeper.connect differs between nodes; the run uses the {len(servers)} servers in {source}")
+        remarks.append(
+            AboutEnsemble(
+                f"zookeeper.connect differs between nodes; the run uses the {len(servers)} servers in {source}"
+            )
+        )
     return replace(cluster, zookeepers=min(len(servers), MAX_ZOOKEEPERS) or None)
 
 
@@ -203,8 +215,10 @@ def _missing_properties(source: str, given: GivenProperties, shape: NodeShape) -
     """Return warnings about missing properties that Kafka needs to start and the model does not need."""
     if not shape.roles and "zookeeper.connect" not in given.items:
         return [
-            f"{source}: the file has neither process.roles nor zookeeper.connect, so Kafka would not start with "
-            "it; the run still uses its settings"
+            WouldNotStart(
+                f"{source}: the file has neither process.roles nor zookeeper.connect, so Kafka would not start with "
+                "it; the run still uses its settings"
+            )
         ]
     if "controller" in shape.roles and "listeners" not in given.items:
         return [f"{source}: the file has no listeners, so Kafka would not start this controller with it"]

@@ -13,6 +13,7 @@ from fencepost.checkers.kafka.migration.strays import StrayReplicas
 from fencepost.checkers.kafka.recovery.liveness import Liveness
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
 TOPIC = ("TopicRecord", {"name": "orders", "topic_id": "orders@1"})
@@ -231,7 +232,7 @@ def test_the_merged_log_continues_with_zookeepers_metadata_after_a_rollback(hist
     history.migrated().in_quorum(setting("2"))
     history.observe("migration-step", None, {"step": "delete-znodes", "node": 101})
     history.in_zookeeper(setting("3"))
-    line = MergedMetadataLog(history.header)
+    line = MergedMetadataLog(Header.of(history.header))
     seen = [line(event) for event in history.recorder.events]
     returned, last = [event.value["records"] for event in seen[-2:] if event is not None]
     assert [[kind, fields] for _, kind, fields in returned] == [

@@ -13,13 +13,14 @@ from fencepost.checkers.policy.causes import (
 )
 from fencepost.checkers.policy.policy import Finding, Policy
 from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.header import Header
 
 WIPE_US, LOSS = 5, 1
 
 
 def after_a_wipe(flag: str | None, **header) -> Policy:
     """The policy after the disk of broker 1 was wiped by a fault with that flag. The loss is event `LOSS`."""
-    policy = Policy({**header, **({flag: ["wiped-disk"]} if flag else {})})
+    policy = Policy(Header.of({**header, **({flag: ["wiped-disk"]} if flag else {})}))
     policy.take(Event(0, WIPE_US, FAULT, "wiped-disk", value={"nodes": [1], **({flag: True} if flag else {})}))
     policy.take(Event(LOSS, WIPE_US, OBSERVE, "disk-lost", node=1, key="orders-0/log", value={"wiped": True}))
     return policy

@@ -23,8 +23,8 @@ from fencepost.checkers.suite.conclusion import conclude
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.terminal.notes import skipped_checks
 from fencepost.histories.event import FAULT, INFO, INVOKE, OK
+from fencepost.histories.header import Header
 
 BESIDE, AFTER = "beside", "after"
 SECOND = 1_000_000
@@ -662,7 +662,8 @@ def overtaken_batch(bug):
 @scenario(causes.POSTPONED, "LaggingFollowerRemoved")
 def paused_leader(bug):
     """The leader's followers lag for 4 s, of which it is paused for 3 s. Beside: a follower is paused instead."""
-    history = Cluster(timing={"replica_lag_time_max_us": SECOND}, recovery_us={}, observations=["group-member-expired"])
+    timing, recovery_us = {"replica_lag_time_max_us": SECOND}, {"connections": 0}
+    history = Cluster(timing=timing, recovery_us=recovery_us, observations=["group-member-expired"])
     history.writes(1, 0, "r2", role="leader")
     history.observe("node-paused", 2 if bug == BESIDE else 1, None, None)
     history.observe("node-resumed", 2 if bug == BESIDE else 1, None, None)
@@ -741,7 +742,7 @@ def violated(results: list[Result]) -> set[str]:
 
 def test_every_reason_has_a_scenario():
     defined = {value for value in vars(causes).values() if isinstance(value, causes.Reason)}
-    assert defined == set(causes.REASONS) == {case.reason for case in SCENARIOS}
+    assert defined - set(causes.WAIVERS) == set(causes.REASONS) == {case.reason for case in SCENARIOS}
 
 
 @each_scenario
@@ -764,12 +765,9 @@ def test_an_unrelated_bug_is_caught(case, where):
 
 @pytest.mark.parametrize(("excuses", "verdict"), [(True, "valid"), (False, "unknown")])
 def test_a_check_is_skipped_only_for_a_reason_that_the_policy_tolerates(excuses, verdict):
-    header = {"excuses": excuses}
+    header = Header(excuses=excuses)
     checker = Replication(header, SharedState(header, Policy(header)))
     for _ in range(2):
         checker.skip(WEAK, causes.UNSEEN_BOUNCE)
     result = checker.finish()
     assert (result.verdict, result.unchecked) == (verdict, {("WeakIsr", "unseen-bounce"): 2})
-    assert skipped_checks([{"rule": "WeakIsr", "reason": "unseen-bounce", "count": 2}]) == [
-        "2 checks of WeakIsr: unseen-bounce"
-    ]

@@ -7,6 +7,7 @@ from written_history import WrittenHistory
 
 from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.voters import VoterSets
+from fencepost.histories.header import Header
 
 SECOND = 1_000_000
 
@@ -19,7 +20,7 @@ def with_fault(kind: str, **more: Any) -> WrittenHistory:
 
 
 def windows_of(history: WrittenHistory) -> FaultWindows:
-    windows = FaultWindows(VoterSets({}))
+    windows = FaultWindows(VoterSets(Header()))
     for event in history.recorder.events:
         windows.feed(event)
     return windows

@@ -10,6 +10,7 @@ from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
 KEY = "orders-0"
@@ -25,7 +26,7 @@ class History(Recorder):
         return self.add("leader-start", node, KEY, epoch, isr=[1, 2], end_offset=0, high_watermark=0, **value)
 
     def timeline(self, **header: Any) -> Timeline:
-        return Timeline.of(header, self.events)
+        return Timeline.of(Header.of(header), self.events)
 
 
 @pytest.fixture

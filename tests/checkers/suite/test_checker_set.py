@@ -143,7 +143,7 @@ def test_a_handler_is_chosen_once_for_each_kind_of_event():
     fault = Event(3, 0, FAULT, "seen", node=1, value={"nodes": [1]})
     others = [Event(2, 0, OBSERVE, "seen"), fault, Event(4, 0, OBSERVE, "seen", 7, 1)]
     (result,) = run_checkers({}, [*seen(0, 1), *others, *seen(5)], [Routes])
-    assert (asked, taken, result.events_checked) == ([0, 2, 3, 4], [0, 1, 3, 4, 5], 6)
+    assert (asked, taken, result.verdict) == ([0, 2, 3, 4], [0, 1, 3, 4, 5], VALID)
 
 
 def test_a_checker_that_cannot_choose_a_handler_is_unknown():

@@ -4,27 +4,31 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pool_tasks
 import pytest
 from command_line import Command, in_process
 
+from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.decision import INVALID, NOTHING_CHECKED, UNKNOWN, VALID, Evidence, decide
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.replication.logs import MATCHING
 from fencepost.checkers.kafka.run.gaps import BeyondPromises
+from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.checkers.suite.checker_set import CheckerSet
-from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED, conclude
+from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT, OBSERVE, Event
 
-_CHECKED = Result("checked", events_checked=3)
-_VIOLATED = Result("violated", counts={"Rule": 1}, events_checked=1)
-_UNDECIDED = Result("undecided", gaps=["a log was not read"])
-_IDLE = Result("idle", is_applicable=False, events_checked=5)
+_CHECKED = Result("checked", claims=[Claim(ClaimKind.SINGLE_CONTROLLER, confirmed=3)])
+_VIOLATED = Result("violated", claims=[Claim(ClaimKind.EPOCH_FENCING, refuted=1)])
+_UNREAD = Gap(GapKind.NOT_CHECKED, "a log was not read")
+_UNDECIDED = Result("undecided", claims=[Claim(ClaimKind.SINGLE_CONTROLLER, confirmed=3, gaps=[_UNREAD])])
+_IDLE = Result("idle", is_applicable=False)
 _KILL = {"kind": "kill", "at": "500ms", "duration": "200ms", "target": "node 1"}
 
 
@@ -67,8 +71,10 @@ def test_the_results_of_checkers_make_one_verdict(results: list[Result], verdict
 def test_a_crash_stays_when_all_violations_of_the_checker_are_tolerated(crashes: bool, verdict: str) -> None:
     class Replication(BaseChecker):
         name, rules, consumes = "replication", (MATCHING,), frozenset({"seen"})
+        claim = ClaimKind.ACKNOWLEDGED_RECORDS
 
         def feed(self, event: Event) -> None:
+            self.compared(MATCHING)
             self.report(MATCHING, "the logs differ", event)
             if crashes:
                 raise KeyError("leader_epoch")
@@ -91,7 +97,7 @@ def test_json_says_what_was_checked_and_a_part_of_the_history_is_not_valid(fence
     code, report = run(fencepost, _KILL)
     evidence = report["evidence"]
     assert (code, evidence["gaps"]) == (0, [])
-    assert evidence["checked"]["events for committed-records"] > 0
+    assert evidence["checked"]["comparisons for acknowledged records"] > 0
     assert evidence["left_out"]["checkers with nothing to check"] > 0
     history = Path(report["run_directory"], "history.jsonl")
     assert json.loads(fencepost("check", history, "--json")[1])["evidence"] == evidence
@@ -118,7 +124,7 @@ def test_a_fault_whose_failpoint_is_never_hit_makes_the_run_unknown(fencepost: C
     assert "fault 1, which was never triggered" in report["evidence"]["gaps"][0]
     assert fencepost("check", report["run_directory"])[0] == 2
     code, report = run(fencepost, {**never, "asked": False})
-    assert (code, report["evidence"]["gaps"]) == (2, [NO_FAULT_INJECTED])
+    assert (code, report["evidence"]["gaps"]) == (2, [NO_FAULT_INJECTED.message])
 
 
 def test_a_fault_that_is_undone_as_it_begins_makes_the_run_unknown(fencepost: Command) -> None:
@@ -140,22 +146,33 @@ def test_a_fault_that_is_undone_as_it_begins_makes_the_run_unknown(fencepost: Co
 )
 def test_a_campaign_needs_each_kind_of_fault_that_it_names(kinds: str, seeds: list[int], verdict: str) -> None:
     outcomes = [
-        SeedOutcome(0, VALID, coverage=Coverage(faults={"kill": 1})),
-        SeedOutcome(1, UNKNOWN, trouble=NO_FAULT_INJECTED),
-        SeedOutcome(2, UNKNOWN, trouble="the model crashed"),
-        SeedOutcome(3, VALID),
+        SeedOutcome(0, VALID, coverage=Coverage(faults={"kill": 1}), claims=pool_tasks.claims_of()),
+        SeedOutcome(1, UNKNOWN, gaps=[NO_FAULT_INJECTED]),
+        SeedOutcome(2, UNKNOWN, gaps=[Gap(GapKind.CRASH, "the model crashed")]),
+        SeedOutcome(3, VALID, claims=pool_tasks.claims_of(faults=0)),
     ]
     order = CampaignConfig(RunSpec(0, draw_from=kinds), 0, len(seeds), 1, Path("store"))
     assert Campaign(order, [outcomes[seed] for seed in seeds]).verdict == verdict
 
 
 def test_each_reason_for_unknown_has_a_kind() -> None:
-    results = [Result("a", gaps=["no final read"]), Result("b", gaps=["late"], gap_kinds={"late": GapKind.UNFINISHED})]
+    results = [_UNDECIDED, Result("b", claims=[Claim(ClaimKind.RECOVERY, gaps=[Gap(GapKind.UNFINISHED, "late")])])]
     conclusion = conclude({}, [], results, [Gap(GapKind.CRASH, "it crashed")])
     assert conclusion.gaps == [
         (GapKind.CRASH, "it crashed"),
-        (GapKind.NOT_CHECKED, "a: no final read"),
+        (GapKind.NOT_CHECKED, "undecided: a log was not read"),
         (GapKind.UNFINISHED, "b: late"),
     ]
     assert [gap.message for gap in conclusion.gaps] == conclusion.evidence.reasons
-    assert [gap.kind for gap in conclude({"scheduled_faults": 1}, [], []).gaps] == [GapKind.FAULT_MISSED]
+    assert [gap.kind for gap in conclude({"scheduled_faults": 1}, [], []).gaps] == [GapKind.UNSETTLED]
+
+
+def test_a_run_needs_each_kind_of_fault_that_it_names(fencepost: Command) -> None:
+    Path("static.properties").write_text("fencepost.quorum.dynamic=false")
+    options = ("--seed", 1, "--duration", "3s", "--server-properties", "static.properties", "--json")
+    assert fencepost("run", "--faults", "kill", *options)[0] == 0
+    code, out, _ = fencepost("run", "--faults", "kill,remove-controller", *options)
+    report = json.loads(out)
+    assert (code, [gap["kind"] for gap in report["gaps"]]) == (2, ["fault-missed"])
+    assert [claim["subject"] for claim in report["claims"] if claim["status"] == "open"] == ["remove-controller"]
+    assert fencepost("check", report["run_directory"])[0] == 2

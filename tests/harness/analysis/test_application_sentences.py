@@ -8,14 +8,17 @@ from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.analysis.past import Past
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
+from fencepost.histories.header import Header
 
-HEADER = {
-    "mode": "kraft",
-    "controllers": [101],
-    "brokers": [1],
-    "clients": [1001],
-    "application": {"pipelines": [["orders", "invoices"]]},
-}
+HEADER = Header.of(
+    {
+        "mode": "kraft",
+        "controllers": [101],
+        "brokers": [1],
+        "clients": [1001],
+        "application": {"pipelines": [["orders", "invoices"]]},
+    }
+)
 SENT = {"count": 6, "acks": 1}
 
 

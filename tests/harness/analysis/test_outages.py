@@ -7,20 +7,23 @@ import pytest
 from fencepost.harness.analysis.outages.measurement import outages
 from fencepost.harness.analysis.outages.totals import OutageStats, outage_lines
 from fencepost.histories.event import INVOKE
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
-HEADER = {
-    "mode": "kraft",
-    "voters": [101, 102, 103],
-    "brokers": [1, 2, 3],
-    "clients": [1001],
-    "properties": {
-        "broker.session.timeout.ms": "9000",
-        "replica.lag.time.max.ms": "30000",
-        "controller.quorum.fetch.timeout.ms": "2000",
-        "offsets.topic.num.partitions": "1",
-    },
-}
+HEADER = Header.of(
+    {
+        "mode": "kraft",
+        "voters": [101, 102, 103],
+        "brokers": [1, 2, 3],
+        "clients": [1001],
+        "properties": {
+            "broker.session.timeout.ms": "9000",
+            "replica.lag.time.max.ms": "30000",
+            "controller.quorum.fetch.timeout.ms": "2000",
+            "offsets.topic.num.partitions": "1",
+        },
+    }
+)
 SESSION = "broker.session.timeout.ms=9000"
 
 
@@ -61,7 +64,7 @@ class HistoryBuilder:
         self.observes(60, "node-started", 9)
         return [
             (each.what, each.key, each.from_us / 1e6, each.until_us / 1e6, each.fault, each.setting)
-            for each in outages({**HEADER, **header}, self.recorder.events)
+            for each in outages(Header.of({**HEADER, **header}), self.recorder.events)
         ]
 
 
@@ -167,7 +170,9 @@ def test_outages_are_scaled_to_the_users_timeouts(history: HistoryBuilder) -> No
     history.leads(1, 1, 0, [1, 2, 3])
     history.kills(5, 1)
     history.leads(5.9, 2, 1, [2, 3])
-    short = {**HEADER, "times_divided_by": 10, "properties": {**HEADER["properties"], SESSION.partition("=")[0]: "900"}}
+    short = Header.of(
+        {**HEADER, "times_divided_by": 10, "properties": {**HEADER["properties"], SESSION.partition("=")[0]: "900"}}
+    )
     data = OutageStats.of(outages(short, history.recorder.events)).to_data()
     assert data["leader"]["worst_us"] == 900_000, "the run's own time"
     assert outage_lines(data, times=10) == [
@@ -282,5 +287,7 @@ def test_the_default_is_blamed_for_one_replica_only_if_it_is_one(
     history.leads(1, 1, 0, [1], "single-0", replicas=(1,))
     history.kills(10, 1)
     history.recorder.client(60_000_000, INVOKE, "subscribe", 0, "billing", {"topics": []})
-    found = outages({**HEADER, "properties": {"default.replication.factor": default}}, history.recorder.events)
+    found = outages(
+        Header.of({**HEADER, "properties": {"default.replication.factor": default}}), history.recorder.events
+    )
     assert {each.setting for each in found if each.key == "single-0"} == {setting}

@@ -6,9 +6,10 @@ import pytest
 
 from fencepost.harness.analysis.facts.remarks import remarks_on
 from fencepost.harness.analysis.past import Past
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
-HEADER = {"mode": "kraft", "controllers": [101], "brokers": [1, 2]}
+HEADER = Header.of({"mode": "kraft", "controllers": [101], "brokers": [1, 2]})
 
 
 def _remarks(recorder: Recorder, index: int) -> str:
@@ -53,6 +54,6 @@ def test_a_late_claim_of_an_older_epoch_is_no_takeover() -> None:
     recorder = Recorder()
     for node, epoch in ((103, 4), (101, 3), (102, 5)):
         recorder.observe(0, "controller-claimed", node, None, {}, None, {"controller_epoch": epoch})
-    past = Past({**HEADER, "controllers": [101, 102, 103]}, recorder.events)
+    past = Past(Header.of({**HEADER, "controllers": [101, 102, 103]}), recorder.events)
     assert past.successor(103, 2) is None
     assert past.successor(103, 3) == recorder.events[2]

@@ -1,4 +1,4 @@
-"""At 80 columns, a valid result takes ten lines at most, and a failure is told once, on one screen."""
+"""At 80 columns, a result fits one screen. A valid one leads with its guarantees, and a failure is told once."""
 
 import re
 import sys
@@ -48,24 +48,23 @@ def virtual(how, *options):
 
 def test_a_valid_run_says_what_was_checked_and_what_was_not(lines):
     run = ("run", "--workload", "transactions", "--duration", "2s", "--topic-config", "cleanup.policy=compact")
-    out = lines(0, 10, *run)
-    assert re.search(
-        r"checked [1-9]\d* records, \d+ offset commits?, \d+ transactions \([1-9]\d* committed, \d+ ab", out
-    )
-    assert re.search(r"not modelled \(accepted, without effect\): cleanup.policy .*checked \d+ records", out)
-    lines(0, 10, "replay")
+    out = lines(0, 23, *run)
+    assert re.match(r"VALID: 1 run with \d+ faults single controller held through \d+ elections? epoch fencing", out)
+    assert re.search(r"acknowledged records [1-9]\d* written, .* transactions held for [1-9]\d* committed", out)
+    assert re.search(r"not modelled \(accepted, without effect\): cleanup.policy ", out)
+    lines(0, 23, "replay")
 
 
 def test_generated_settings_and_skipped_faults_need_verbose(lines):
     run = ("run", "--seed", 7, "--duration", "2s")
-    short, whole = lines(0, 10, *run), lines(0, 500, *run, "--verbose")
+    short, whole = lines(0, 23, *run), lines(0, 500, *run, "--verbose")
     for words in ("chosen by the seed", " digest "):
         assert (words in short, words in whole) == (False, True)
     assert "skipped" not in short
 
 
 def test_a_valid_campaign(lines):
-    assert re.search(r"checked [1-9]\d* records", lines(0, 10, "campaign", "--mode", "zk", *ONE_SEED))
+    assert re.search(r"acknowledged records [1-9]\d* written", lines(0, 23, "campaign", "--mode", "zk", *ONE_SEED))
 
 
 def test_a_campaign_tells_its_failure_once_and_shrunk(lines):
@@ -78,9 +77,9 @@ def test_a_campaign_tells_its_failure_once_and_shrunk(lines):
 
 
 def test_a_valid_application(lines):
-    out = lines(0, 10, *virtual("idempotent", "--schedule", "lost-ack"))
-    assert "checked 8 records, 0 offset commits" in out
-    assert "checked 8 records" in lines(0, 10, "replay")
+    out = lines(0, 23, *virtual("idempotent", "--schedule", "lost-ack"))
+    assert "acknowledged writes 8 written, 8 read back" in out
+    assert "8 written, 8 read back" in lines(0, 23, "replay")
 
 
 def test_a_program_that_cannot_start_gets_no_advice_about_its_work(lines):
@@ -99,7 +98,7 @@ def test_a_traceback_in_a_campaign_keeps_its_lines(lines):
 @pytest.mark.parametrize("mode", ["kraft", "zk", "migration"])
 def test_runs_of_the_default_length(lines, mode):
     for seed in (1, 2):
-        lines(0, 10, "run", "--mode", mode, "--seed", seed)
+        lines(0, 23, "run", "--mode", mode, "--seed", seed)
 
 
 @pytest.mark.soak
@@ -120,11 +119,11 @@ def test_a_hunt_prints_where_its_failure_is(lines):
 
 @pytest.mark.soak
 def test_several_runs_of_an_application(lines):
-    assert "checked 16 records" in lines(0, 10, *virtual("idempotent", "--runs", 2, "--jobs", 1))
-    assert "scenarios passed" in lines(0, 10, *virtual("idempotent", "--schedule", "all", "--allow", "duplicates"))
+    assert "16 written, 16 read back" in lines(0, 23, *virtual("idempotent", "--runs", 2, "--jobs", 1))
+    assert "scenarios passed" in lines(0, 23, *virtual("idempotent", "--schedule", "all", "--allow", "duplicates"))
 
 
 @pytest.mark.soak
 def test_a_client_library(lines):
     pytest.importorskip("aiokafka")
-    assert "guarantees held" in lines(0, 10, "client", "aiokafka", "--virtual-time", "--schedule", "leader-crash")
+    assert "guarantees held" in lines(0, 23, "client", "aiokafka", "--virtual-time", "--schedule", "leader-crash")

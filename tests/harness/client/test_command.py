@@ -14,7 +14,7 @@ from command_line import Command, in_process
 from locations import ROOT
 
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
-from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
+from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.application.processes.instances import Command as DriverCommand
 from fencepost.harness.application.results import load
 from fencepost.harness.application.running.plan import Run
@@ -133,7 +133,7 @@ def test_without_another_fault_the_library_recovers_from_the_broker_that_stayed_
 def test_a_run_without_any_fault_has_the_gap_by_which_a_campaign_leaves_it_out() -> None:
     never = {"kind": "kill", "at_point": {"point": "application:producing", "count": 10**6}, "target": "here"}
     result = result_of("confluent-kafka", never | {"duration": "1s", "draws": 1}, brokers=1)
-    assert result.run.evidence.reasons == [NO_FAULT_INJECTED], result.words()
+    assert list(result.run.gaps) == [NO_FAULT_INJECTED], result.words()
 
 
 @pytest.mark.soak

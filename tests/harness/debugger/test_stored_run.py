@@ -119,7 +119,7 @@ def _changed(small: Path, tmp_path: Path, name: str, change: Any) -> Path:
         ("spec.json", lambda text: text.replace('"seed": 1', '"seed": 2'), "one of its files was changed after"),
         (
             "history.jsonl",
-            lambda text: text.replace('"orders-0"', '"orders-9"', 1),
+            lambda text: text.replace('"key":"orders-0"', '"key":"orders-9"', 1),
             "one of its files was changed after",
         ),
         ("history.jsonl", lambda text: text[: len(text) // 2], "torn"),

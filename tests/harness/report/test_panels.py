@@ -9,9 +9,10 @@ from browser import opened
 
 from fencepost.harness.report.picture import explained_violations
 from fencepost.harness.report.writing import CheckedRun, write_report
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
-HEADER = {"mode": "kraft", "controllers": [101], "brokers": [1, 2], "clients": [1001]}
+HEADER = Header.of({"mode": "kraft", "controllers": [101], "brokers": [1, 2], "clients": [1001]})
 
 
 class _History(Recorder):

@@ -18,16 +18,19 @@ from fencepost.harness.report.picture import explained_violations, picture
 from fencepost.harness.report.writing import CheckedRun, report_page, stored_run, write_report
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
+from fencepost.histories.header import Header
 
 HOSTILE = "</script><script>document.title='taken'</script><img src=x onerror=\"document.title='taken'\">"
-HEADER: dict[str, Any] = {
-    "format": 1,
-    "mode": "zk",
-    "brokers": [1, 2],
-    "controllers": [],
-    "zookeepers": [],
-    "clients": [1001],
-}
+HEADER: dict[str, Any] = Header.of(
+    {
+        "format": 1,
+        "mode": "zk",
+        "brokers": [1, 2],
+        "controllers": [],
+        "zookeepers": [],
+        "clients": [1001],
+    }
+)
 
 
 def _zombie(key: str = "orders-0") -> list[Event]:
@@ -170,7 +173,7 @@ def test_an_unwritable_page_is_reported(command: Command, tmp_path: Path) -> Non
 
 def test_a_browser_opens_it_at_the_violation_and_shows_hostile_names_as_text(tmp_path: Path) -> None:
     key = f"{HOSTILE}-0"
-    run = CheckedRun(tmp_path, _results(key), {**HEADER, "mode": HOSTILE}, _zombie(key), [HOSTILE])
+    run = CheckedRun(tmp_path, _results(key), Header.of({**HEADER, "mode": HOSTILE}), _zombie(key), [HOSTILE])
     path = write_report(run)
     document, console = opened(path.as_uri(), tmp_path / "profile")
     assert console == []

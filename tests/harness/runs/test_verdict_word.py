@@ -8,13 +8,16 @@ import pytest
 
 from fencepost import RunResult, RunSpec, check_history
 from fencepost.checkers.anomalies.report import AnomalyReport
+from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails
 
 
 @pytest.mark.parametrize("word", ["valid", "invalid", "unknown"])
 def test_only_valid_is_true_and_each_is_still_its_text(word: str) -> None:
-    checker = Result("a", counts={"Rule": 1} if word == "invalid" else {}, gaps=["late"] * (word == "unknown"))
+    gaps = [Gap(GapKind.UNFINISHED, "late")] if word == "unknown" else []
+    checker = Result("a", claims=[Claim(ClaimKind.RECOVERY, refuted=int(word == "invalid"), gaps=gaps)])
     run = RunResult(RunSpec(seed=1), {}, [], [checker], word)
     for result in (run, checker, AnomalyReport(word), Analysis(word, 0, AnalysisDetails([], [], 0, "pure"))):
         verdict = pickle.loads(pickle.dumps(result.verdict))

@@ -188,7 +188,7 @@ def test_a_seed_that_always_kills_its_worker_is_unknown(own, tmp_path, monkeypat
     with connect(own) as cluster:
         campaign = run_campaign(CampaignConfig(SMALL, 3, 4, 1, tmp_path), quiet, make_pool=cluster.pool)
     assert [outcome.verdict for outcome in campaign.all_outcomes()] == ["valid", "valid", "unknown", "valid"]
-    assert campaign.outcomes[5].trouble == "its worker process died (every time that Dask ran it)"
+    assert campaign.outcomes[5].reason == "its worker process died (every time that Dask ran it)"
 
 
 @pytest.mark.soak

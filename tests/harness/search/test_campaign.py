@@ -7,6 +7,7 @@ from dataclasses import replace
 import pool_tasks
 import pytest
 
+from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.cli.commands import campaigns as commands
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -44,9 +45,13 @@ def test_a_clean_campaign_is_valid(config):
 
 
 def test_a_campaign_totals_the_checks_that_its_seeds_left_out(config):
-    row = {"rule": "TxnEventuallyEnds", "reason": "postponed-by-fault"}
-    campaign = Campaign(config, [SeedOutcome(seed, "valid", unchecked=[{**row, "count": seed}]) for seed in (2, 3)])
-    assert campaign.unchecked == [{**row, "count": 5}]
+    def skipping(checks: int) -> SeedOutcome:
+        claim = Claim(ClaimKind.TRANSACTIONS)
+        claim.checks("TxnEventuallyEnds").skipped["postponed-by-fault"] = checks
+        return SeedOutcome(checks, "valid", claims=[claim])
+
+    campaign = Campaign(config, [skipping(2), skipping(3)])
+    assert campaign.unchecked == [{"rule": "TxnEventuallyEnds", "reason": "postponed-by-fault", "count": 5}]
 
 
 def test_the_number_of_workers_changes_nothing(config):
@@ -109,7 +114,7 @@ def test_a_hunt_that_catches_nothing_says_so(config, capsys):
 def test_a_dead_worker_makes_its_seed_unknown(config):
     campaign = run_campaign(replace(config, first=4, seeds=3), quiet)
     assert campaign.verdict == "unknown"
-    assert campaign.outcomes[5].trouble == "its worker process died (killed by SIGKILL)"
+    assert campaign.outcomes[5].reason == "its worker process died (killed by SIGKILL)"
     assert campaign.outcomes[6].verdict == "valid"
     assert campaign.deaths == 1
 
@@ -253,7 +258,7 @@ def test_verbose_prints_coverage_gaps_and_each_expected_loss(config, capsys):
         (
             1,
             4,
-            "VALID: 4 runs of 15 s each, with 10 faults, broke no rule.",
+            "VALID: 4 runs with 10 faults",
             "fencepost campaign --bug KAFKA-1211 --until-failure",
         ),
         (

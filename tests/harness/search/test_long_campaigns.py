@@ -11,6 +11,7 @@ from typing import Any
 import pool_tasks
 import pytest
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.cli.options import pools
 from fencepost.harness.runtime.pool import Pool, TaskResult
@@ -116,13 +117,13 @@ def test_a_damaged_line_and_all_after_it_are_run_again(config, damage, resumed):
     assert (campaign.resumed, campaign.count("invalid"), campaign.done) == (resumed, 3, 30)
 
 
-@pytest.mark.parametrize(("trouble", "resumed"), [("fencepost crashed", 8), ("its worker process died (OOM)", 2)])
-def test_a_seed_is_run_again_after_a_death_but_not_after_a_crash(config, monkeypatch, trouble, resumed):
+@pytest.mark.parametrize(("kind", "resumed"), [(GapKind.CRASH, 8), (GapKind.WORKER_DIED, 2)])
+def test_a_seed_is_run_again_after_a_death_but_not_after_a_crash(config, monkeypatch, kind, resumed):
     config, real = replace(config, seeds=9), pool_tasks.trivial_seed
     monkeypatch.setattr(
         pool_tasks,
         "trivial_seed",
-        lambda item: SeedOutcome(3, "unknown", trouble=trouble) if item[1] == 3 else real(item),
+        lambda item: SeedOutcome(3, "unknown", gaps=[Gap(kind, "it ended")]) if item[1] == 3 else real(item),
     )
     run(config, interrupt_at(8))
     campaign = run(config, resume=True)

@@ -47,7 +47,7 @@ def test_generated_producer_settings_leave_the_acks_to_the_workload_and_yield_to
     delivery_us = int(generated.spec.producer_properties["delivery.timeout.ms"]) * 100
     assert generated.cluster.clients[0].producer_config.delivery_timeout_us == delivery_us
     assert {one["acks"] for one in generated.spec.workload if one["f"] == "produce"} == {-1, 0, 1}
-    assert "producer_properties" not in generated.header
+    assert not generated.header.producer_properties
     given = Execution(RunSpec(seed, draws_cluster=True, producer_properties={"acks": "1"}))
     assert given.spec.producer_properties == given.header["producer_properties"] == {"acks": "1"}
 

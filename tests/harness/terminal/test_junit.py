@@ -8,6 +8,8 @@ import pool_tasks
 import pytest
 from command_line import Command, in_process
 
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.cli.commands.campaign_output import junit_cases
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
@@ -41,13 +43,12 @@ def test_any_text_gives_well_formed_xml(tmp_path: Path) -> None:
 
 def test_a_campaign_has_a_case_for_each_seed(tmp_path: Path) -> None:
     config = CampaignConfig(RunSpec(seed=0), 6, 4, 1, tmp_path)
-    idle = "no fault of the schedule was injected, so the run says nothing about faults"
     campaign = Campaign(
         config,
         [
             *(pool_tasks.fake_seed((config, seed, ())) for seed in (6, 7)),
-            SeedOutcome(8, "unknown", trouble="it died"),
-            SeedOutcome(9, "unknown", trouble=idle),
+            SeedOutcome(8, "unknown", gaps=[Gap(GapKind.WORKER_DIED, "it died")]),
+            SeedOutcome(9, "unknown", gaps=[NO_FAULT_INJECTED]),
         ],
     )
     write_junit(tmp_path / "junit.xml", "campaign", lambda: junit_cases(campaign, {}))

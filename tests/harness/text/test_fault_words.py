@@ -10,6 +10,7 @@ from fencepost.harness.simulation.generated_cluster import release_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.terminal.replay_output import print_moment
 from fencepost.harness.text.fault_words import scheduled_fault_words
+from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 from fencepost.nemesis.kinds import KINDS
 
@@ -52,7 +53,7 @@ def test_a_fault_of_less_than_a_millisecond() -> None:
     recorder = Recorder()
     recorder.fault(21_000_000, "isolate", 1, {"fault": 0, "nodes": [1], "duration_us": 200})
     recorder.fault(30_000_000, "heal", None, {})
-    words = Past({"brokers": [1]}, recorder.events).fault_words(recorder.events[0])
+    words = Past(Header.of({"brokers": [1]}), recorder.events).fault_words(recorder.events[0])
     assert words == "broker 1 was cut off from everyone at 21.000 s, for less than 1 ms"
 
 
@@ -61,7 +62,7 @@ def test_a_wrong_placeholder_is_named_with_its_kind(monkeypatch: pytest.MonkeyPa
     recorder = Recorder()
     recorder.fault(1_000, "pause", 1, {"fault": 0, "nodes": [1], "duration_us": 200})
     with pytest.raises(KeyError, match=r"kind pause has the placeholder \{node\}, but .* nodes"):
-        Past({"brokers": [1]}, recorder.events).fault_words(recorder.events[0])
+        Past(Header.of({"brokers": [1]}), recorder.events).fault_words(recorder.events[0])
 
 
 def test_replay_shows_no_isr_for_a_follower(capsys: pytest.CaptureFixture[str]) -> None:
@@ -71,7 +72,7 @@ def test_replay_shows_no_isr_for_a_follower(capsys: pytest.CaptureFixture[str]) 
     }
     print_moment(
         SimpleNamespace(
-            header={"brokers": [1, 2]}, time_us=0, why="", is_replayed=True, state={"nodes": nodes}, last_events=[]
+            header=Header(brokers=[1, 2]), time_us=0, why="", is_replayed=True, state={"nodes": nodes}, last_events=[]
         )
     )
     output = capsys.readouterr().out

@@ -1,6 +1,7 @@
 """Counts, lists and node names in messages."""
 
 from fencepost.harness.text.words import NodeNames, joined
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 
 
@@ -19,7 +20,7 @@ def test_counts_and_lists():
 
 
 def test_node_names():
-    names = NodeNames({"controllers": [1, 101], "brokers": [1, 2], "clients": [1001]})
+    names = NodeNames(Header.of({"controllers": [1, 101], "brokers": [1, 2], "clients": [1001]}))
     assert [names(node) for node in (1, 2, 101, 1001, 9)] == [
         "node 1",
         "broker 2",
@@ -27,4 +28,4 @@ def test_node_names():
         "client 0",
         "node 9",
     ]
-    assert NodeNames({"brokers": [1], "zookeepers": [201]})(201) == "ZooKeeper server 201"
+    assert NodeNames(Header.of({"brokers": [1], "zookeepers": [201]}))(201) == "ZooKeeper server 201"

@@ -16,7 +16,7 @@ from wire_exchanges.peer import Peer
 from wire_messages import batch, framed, request_frame
 from wire_peer import SimulatedPeer
 
-from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.generated_faults import protocol_faults

@@ -11,8 +11,9 @@ from wire_exchanges.records import produced
 from wire_messages import batch, request_frame, response_data
 from wire_peer import SimulatedPeer
 
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude, injected_faults
+from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.debugger.checkpoints import deep_recursion
 from fencepost.harness.schedules.schedule_file import asked
@@ -126,7 +127,8 @@ def test_a_fault_that_meets_nothing_has_not_happened(line: str, reason: str) -> 
     cluster.run_for(2_000_000)
     cluster.execution.finish()
     header, events = cluster.execution.header, cluster.execution.recorder.events
-    verdict, evidence, _ = conclude(header, events, run_checkers(header, events))
+    conclusion = conclude(header, events, run_checkers(header, events))
+    verdict, evidence = conclusion.verdict, conclusion.evidence
     assert (verdict, injected_faults(events)) == ("unknown", set())
     assert reason in evidence.reasons[0]
 

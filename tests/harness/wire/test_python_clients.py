@@ -14,7 +14,7 @@ import pytest
 from declared_fields import differences
 from wire_cluster import assert_valid
 
-from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import WireServer

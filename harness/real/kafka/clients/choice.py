@@ -15,6 +15,7 @@ from fencepost.harness.real.kafka.connection.consumer_settings import (
     uses_consumer_protocol,
 )
 from fencepost.histories.errors import InputError
+from fencepost.histories.header import Header
 from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.configuration.known import client_fields
 from fencepost.model.configuration.properties_file import Property
@@ -56,12 +57,13 @@ class ClientChoice:
         return ("consumer-rebalanced",) if self.needs_librdkafka else ()
 
     @property
-    def header(self) -> dict[str, Any]:
+    def header(self) -> Header:
         """The entries for the history's header."""
-        return {
-            **({"workload": "transactions"} if self.has_transactions else {}),
-            **({"consumer_properties": dict(self.consumer)} if self.consumer else {}),
-        }
+        return Header(
+            workload="transactions" if self.has_transactions else "plain",
+            consumer_properties=dict(self.consumer),
+            load={},
+        )
 
     def with_server_defaults(self, own: Mapping[str, str]) -> dict[str, str]:
         """Return the user's server settings with the defaults for these clients.

@@ -4,7 +4,6 @@ import threading
 from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
-from typing import Any
 
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
@@ -24,6 +23,7 @@ from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.simulation.timing import Phases
 from fencepost.harness.simulation.workload import Operations, generate_workload, sent_as_configured
+from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
@@ -62,15 +62,13 @@ class WorkloadPlan:
         return Phases(min(WARM_UP_US, heal_us // 2), heal_us, final_us, final_us)
 
     @property
-    def load_header(self) -> dict[str, Any]:
+    def load_header(self) -> Header:
         """The header's entries for the clients, and for the extra load: its rate per second, beginning and end."""
         times = self.times
         if self.choice.has_transactions:
             return self.choice.header
-        return {
-            **self.choice.header,
-            "load": {"rate": self.per_second, "begin_us": times.faults_us, "end_us": times.heal_us},
-        }
+        load = {"rate": self.per_second, "begin_us": times.faults_us, "end_us": times.heal_us}
+        return self.choice.header.updated(Header(load=load))
 
     def operations(self) -> list[Operations]:
         """Return the operations of each client, generated from the seed."""

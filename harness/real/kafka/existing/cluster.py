@@ -34,6 +34,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import DescribeConfig
 from fencepost.model.configuration.effective import AS_CONFIGURED
@@ -257,7 +258,7 @@ class ExistingTarget:
         self.mode = self._found.mode
         self.kinds_mode = "zk" if self.mode == "zk" else "kraft"
         self.nodes = f"{count(len(brokers), 'broker')}, {count(clients, 'client')}"
-        self._load: dict[str, Any] = {}
+        self._load = Header()
 
     def _configured(self, shape: Shape) -> Any:
         own = {name: value for name, value in self._producer.items() if name in client_fields()}
@@ -289,24 +290,24 @@ class ExistingTarget:
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
 
-    def header(self, cluster: ExistingCluster) -> dict[str, Any]:
-        acks = {"producer_properties": {"acks": self._config.producer.acks}} if self._producer else {}
+    def header(self, cluster: ExistingCluster) -> Header:
         described = (
             event.entries
             for event in reversed(cluster.recorder.events)
             if isinstance(event, DescribeConfig) and event.type == OK and event.key == self._prefix + TOPICS[0]
         )
         settings = next(described, self._found.settings)
-        return {
-            "release": "",
-            "observations": [*OBSERVATIONS, *self._choice.observations],
-            "excuses": True,
-            "topic_config": {name: settings[name] for name in _DURABILITY_SETTINGS if name in settings},
-            **self._load,
-            **acks,
-        }
+        header = Header(
+            release="",
+            observations=[*OBSERVATIONS, *self._choice.observations],
+            voters=[],
+            properties={},
+            topic_config={name: settings[name] for name in _DURABILITY_SETTINGS if name in settings},
+            producer_properties={"acks": self._config.producer.acks} if self._producer else {},
+        )
+        return header.updated(self._load)
 
-    def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+    def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
         return figures(header, events)
 
 

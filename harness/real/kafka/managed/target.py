@@ -21,6 +21,7 @@ from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.text.words import shape_words
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields, modelled_fields
@@ -70,7 +71,7 @@ class KafkaTarget:
         self._per_second = per_second
         self._settings = settings_for(shape, choice.with_server_defaults(own))
         self.secrets = [*secrets_in(own), *secrets_in(producer)]
-        self._load: dict[str, Any] = {}
+        self._load = Header()
         self._config = config_of(
             RunSpec(
                 seed=0,
@@ -120,26 +121,20 @@ class KafkaTarget:
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
 
-    def header(self, cluster: KafkaCluster) -> dict[str, Any]:
+    def header(self, cluster: KafkaCluster) -> Header:
         producer = {**public(known(self._producer, client_fields())), "acks": self._config.producer.acks}
-        return {
-            "release": release_of(self._class_path),
-            "excuses": True,
-            "observations": [
-                *OBSERVATIONS,
-                "stale-request",
-                "node-started",
-                "metadata-applied",
-                *self._choice.observations,
-            ],
-            "voters": list(cluster.controllers),
-            "properties": public(self._settings),
-            "topic_config": self._topic_config,
-            **self._load,
-            **({"producer_properties": producer} if self._producer else {}),
-        }
+        own = ["stale-request", "node-started", "metadata-applied"]
+        header = Header(
+            release=release_of(self._class_path),
+            observations=[*OBSERVATIONS, *own, *self._choice.observations],
+            voters=list(cluster.controllers),
+            properties=public(self._settings),
+            topic_config=self._topic_config,
+            producer_properties=producer if self._producer else {},
+        )
+        return header.updated(self._load)
 
-    def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+    def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
         return figures(header, events)
 
 

@@ -2,10 +2,10 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import Any
 
 from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import FinalRead, Txn
 
@@ -13,7 +13,7 @@ from fencepost.histories.vocabulary import FinalRead, Txn
 _LOAD = ("produce", "poll", "commit-offsets")
 
 
-def figures(header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+def figures(header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
     """Return lines by label: Kafka's release, the outcomes of the writes, and what slowed the clients down."""
     written = Counter(event.type for event in events if event.f == "produce")
     unknown = f"; {written[INFO]:,} indeterminate" if INFO in written else ""
@@ -23,7 +23,7 @@ def figures(header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[s
         "denied": [f"the user lacks the rights for {', '.join(denied)}"] if denied else [],
     }
     return {
-        "release": [f"Kafka {header['release']}"] if header["release"] else [],
+        "release": [f"Kafka {header.release}"] if header.release else [],
         "written": [f"{written[OK]:,} of {count(written[INVOKE], 'record')} acknowledged{unknown}"] if written else [],
         **_transactions(events),
         **{label: lines for label, lines in notes.items() if lines},
@@ -50,9 +50,9 @@ def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
     return {"txns": lines}
 
 
-def _low_rate(header: dict[str, Any], events: Sequence[Event]) -> list[str]:
+def _low_rate(header: Header, events: Sequence[Event]) -> list[str]:
     """Return a warning if the clients began less than half of the requested operations."""
-    load = header.get("load")
+    load = header.load
     end_us = min(load["end_us"], events[-1].time_us) if load and events else 0
     if not load or end_us <= load["begin_us"]:
         return []

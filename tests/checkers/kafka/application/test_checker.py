@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 from application_history import Run, consumer, pipeline
 
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.histories.event import FAIL, INFO
 
@@ -244,9 +245,17 @@ def test_without_commits_a_stopped_application_is_not_blamed_for_missing_output(
     assert result.verdict == verdict
 
 
+def _covered(result: Result) -> list[str]:
+    return [phrase for claim in result.claims for phrase in claim.covers]
+
+
+def _limits(result: Result) -> list[str]:
+    return [phrase for claim in result.claims for phrase in claim.limits]
+
+
 def test_a_partition_that_nobody_fetched_is_named() -> None:
     result = Run().produce("x", to="in-1").produce("a", to="in-0").end_setup().fetch().commit(1).check(pipelines=[])
-    assert "records of in-1, which no consumer fetched" in result.not_covered
+    assert "records of in-1, which no consumer fetched" in _limits(result)
 
 
 def test_the_order_of_a_key_is_checked_without_faults_too() -> None:
@@ -266,7 +275,7 @@ def test_the_verification_decides_once_the_application_is_done(code: int, commit
 def test_deleted_and_compacted_records_are_not_lost(log: dict[str, Any]) -> None:
     result = Run().produce("a", state=None).check(log)
     assert result.verdict == "valid"
-    assert "records of out that were deleted or compacted" in result.not_covered
+    assert "records of out that were deleted or compacted" in _limits(result)
 
 
 @pytest.mark.parametrize(
@@ -289,14 +298,14 @@ def test_records_that_the_producer_gave_up_are_a_note() -> None:
 
 def test_the_gaps_of_the_harness_are_kept() -> None:
     result = Run().produce("a").check(gaps=["it failed"], gap_kinds={"it failed": "command-failed"})
-    assert (result.gaps, result.gap_kinds) == (["it failed"], {"it failed": GapKind.COMMAND_FAILED})
+    assert [gap for claim in result.claims for gap in claim.gaps] == [(GapKind.COMMAND_FAILED, "it failed")]
 
 
 def test_the_verdict_says_what_it_covers() -> None:
     run = consumer().produce("x", to="audit-0").fault().produce("a", INFO, None).produce("a").commit(6)
     result = run.check(pipelines=[])
-    assert result.covered == ["writes to audit (1 record), out (1 record)", "progress of group g (caught up)"]
-    assert [phrase.partition(" (")[0] for phrase in result.not_covered] == [
+    assert _covered(result) == ["writes to audit (1 record), out (1 record)", "progress of group g (caught up)"]
+    assert [phrase.partition(" (")[0] for phrase in _limits(result)] == [
         "what became of the records read from in",
         "records for audit, out that were never sent",
         "writes to audit under a fault",

@@ -10,6 +10,7 @@ from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAIL, INFO
+from fencepost.histories.header import Header
 
 SERVICE, CATCHING_UP = {"was_stopped": True}, {"must_catch_up": True}
 
@@ -138,7 +139,7 @@ def test_a_partition_of_the_input_that_nobody_reads_is_a_stall() -> None:
 
 def test_a_consumer_that_rejoins_has_no_partitions_yet() -> None:
     def is_assigned(run: Run) -> bool:
-        header = {"application": {"hosts": [1001]}}
+        header = Header.of({"application": {"hosts": [1001]}})
         reader = ApplicationReader(header, SharedState(header, Policy(header)))
         run.check()
         for event in run.recorder.events:

@@ -143,7 +143,7 @@ def test_every_rule_has_a_violation_above() -> None:
 def test_what_is_allowed_is_checked_and_passes(run: DriverRun, unsupported: list[str], rule: str) -> None:
     result = run.result(unsupported=unsupported)
     assert broken(result) == []
-    assert rule in result.compared
+    assert result.checks[rule].compared
 
 
 def hanging() -> DriverRun:

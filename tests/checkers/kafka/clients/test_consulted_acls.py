@@ -30,7 +30,7 @@ def checked(
     history = WrittenHistory(
         principals=["User:a"],
         properties={"super.users": super_users},
-        recovery_us={},
+        recovery_us={"clients": 0},
         observations=list(OBSERVATIONS),
         **header,
     )

@@ -10,6 +10,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
 from fencepost.checkers.state.voters import VoterSets
+from fencepost.histories.header import Header
 
 SECOND = 1_000_000
 #: connections 1 s, everything else 2 s.
@@ -327,7 +328,7 @@ def test_nodes_are_healthy_together_since_the_last_fault_between_them_ended() ->
     fault(history, "link", SECOND, SECOND, 1, links=[[1, 2], [2, 1]])
     fault(history, "slow-fsync", 3 * SECOND, SECOND, 3, delay_us=500_000)
     history.observe("node-stopped", 4, {"how": "kill"}, at_us=5 * SECOND)
-    disturbances = FaultWindows(VoterSets({}))
+    disturbances = FaultWindows(VoterSets(Header()))
     for event in history.recorder.events:
         disturbances.feed(event)
     assert disturbances.healthy_since([1]) == disturbances.healthy_since([2]) == 0

@@ -615,5 +615,7 @@ def test_a_batch_retried_on_a_recreated_topic_is_acknowledged_there(answered: bo
             {**recreated, "base_offset": 0, "end_offset": 1, "acks": -1, "records": ["r0"]},
             leader_epoch=0,
         )
-    history.add(OK, "produce", process=1, key=KEY, value={"base_offset": 0}, leader_epoch=0)
+    history.add(
+        OK, "produce", process=1, key=KEY, value={"records": ["r0"], "acks": -1, "base_offset": 0}, leader_epoch=0
+    )
     assert history.rules() == {}

@@ -107,7 +107,7 @@ def test_a_record_that_was_read_too_early_and_lost_is_no_skip_in_a_poll() -> Non
     history = PartitionHistory()
     for record in ("r0", "r1", "x", "y"):
         history.add(INVOKE, "produce", process=1, key=KEY, value={"records": [record], "acks": 1, "idempotent": False})
-        history.completes("produce", KEY, OK, {"records": [record]}, 1)
+        history.completes("produce", KEY, OK, {"records": [record], "acks": 1}, 1)
     history.commit(history.change((1, 2), 1))
     history.leads(1, 1, (1, 2))
     history.everyone_writes(1, "r0", "r1", nodes=(1, 2))

@@ -13,7 +13,7 @@ from fencepost.histories.vocabulary import OBSERVATIONS
     [("invoke ok invoke", "valid"), ("ok", "unknown"), ("invoke info ok", "unknown"), ("invoke invoke ok", "unknown")],
 )
 def test_invocations_and_completions_alternate(types: str, verdict: str) -> None:
-    history = WrittenHistory(recovery_us={}, observations=list(OBSERVATIONS))
+    history = WrittenHistory(recovery_us={"clients": 0}, observations=list(OBSERVATIONS))
     for type_ in types.split():
         history.client(type_, "unsubscribe", "g", {})
     assert result_of(history.header, history.recorder.events, PairedOperations).verdict == verdict

@@ -38,7 +38,7 @@ def test_a_rule_that_had_nothing_to_check_says_so() -> None:
     results = checked(history)
     assert results["raft-elections"].verdict == VALID
     assert results["raft-snapshots"].verdict == NOT_APPLICABLE
-    assert any("nothing to check: the history has no " in note for note in results["raft-snapshots"].notes)
+    assert results["raft-snapshots"].checks == {}
 
 
 def test_a_history_in_which_nothing_happened_is_unknown() -> None:

@@ -29,7 +29,7 @@ ENDS = {"ok": ("ok", None), "refused": ("fail", "NON_EMPTY_GROUP"), "timeout": (
     ],
 )
 def test_only_silence_without_faults_is_a_gap(steps: str, verdict: str) -> None:
-    history = WrittenHistory(recovery_us={}, observations=list(OBSERVATIONS))
+    history = WrittenHistory(recovery_us={"clients": 0}, observations=list(OBSERVATIONS))
     for step in steps.split():
         if step in FAULTS:
             history.fault(*FAULTS[step])

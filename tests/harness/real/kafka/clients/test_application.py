@@ -27,6 +27,7 @@ from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.report.lanes import partition_lanes
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.configuration.shape import Shape
 
@@ -236,7 +237,7 @@ def _seen(index: int, leader: int, epoch: int, told_by: int, isr: list[int]) -> 
 
 def test_a_leader_that_several_brokers_report_appears_once() -> None:
     events = [_seen(0, 1, 0, 1, [1, 2]), _seen(1, 1, 0, 2, [1, 2]), _seen(2, 2, 1, 2, [2]), _seen(3, 1, 0, 1, [1, 2])]
-    (lane,) = partition_lanes(Past({}, [*events, Event(len(events), 5_000_000, "fault", "quiet-end")]))
+    (lane,) = partition_lanes(Past(Header(), [*events, Event(len(events), 5_000_000, "fault", "quiet-end")]))
     assert lane["roles"] == [
         [0, 2_000_000, "follows", 0, 2],
         [0, 2_000_000, "leads", 0, 1],
@@ -244,7 +245,7 @@ def test_a_leader_that_several_brokers_report_appears_once() -> None:
         [2_000_000, 5_000_000, "leads", 1, 2],
     ]
     assert lane["isr"] == [[0, [1, 2]], [2_000_000, [2]]]
-    assert because({"brokers": [1, 2]}, events, 4_000_000, 2, "orders-0", [2]) == [
+    assert because(Header.of({"brokers": [1, 2]}), events, 4_000_000, 2, "orders-0", [2]) == [
         "broker 1 was reported as the leader of orders-0 (leader epoch 0, ISR [1, 2]) by broker 1 at 0.000 s",
         "broker 2 was reported as the leader of orders-0 (leader epoch 1, ISR [2]) by broker 2 at 2.000 s",
     ]
@@ -252,7 +253,7 @@ def test_a_leader_that_several_brokers_report_appears_once() -> None:
 
 def test_figures_count_the_outcomes_of_the_writes() -> None:
     events = [Event(index, 0, type_, "produce", 0) for index, type_ in enumerate(("invoke", "ok", "invoke", "info"))]
-    assert figures({"release": "4.1.0"}, events) == {
+    assert figures(Header.of({"release": "4.1.0"}), events) == {
         "release": ["Kafka 4.1.0"],
         "written": ["1 of 2 records acknowledged; 1 indeterminate"],
     }
@@ -261,5 +262,5 @@ def test_figures_count_the_outcomes_of_the_writes() -> None:
 @pytest.mark.parametrize(("rate", "message"), [(20, ""), (100, "only 10.0 writes and reads a second, of --rate 100")])
 def test_a_run_far_below_its_rate_says_so(rate: int, message: str) -> None:
     events = [Event(index, index * 100_000, "invoke", "produce", 0) for index in range(40)]
-    header = {"release": "", "load": {"rate": rate, "begin_us": 1_000_000, "end_us": 3_000_000}}
+    header = Header.of({"release": "", "load": {"rate": rate, "begin_us": 1_000_000, "end_us": 3_000_000}})
     assert "".join(figures(header, events).get("rate", ())).partition(":")[0] == message

@@ -74,7 +74,11 @@ def test_a_broker_without_acls_is_valid_and_no_secret_or_foreign_name_is_stored(
     assert "kafka, 2 brokers, 2 clients, at " in out
     results = json.loads(next(Path("store").glob("*/results.json")).read_text())
     assert (results["mode"], results["seed"], results["coverage"]["faults"]) == ("kafka-compatible", 1, {"kill": 1})
-    assert (out.startswith("VALID\n"), "kinds of fault (--verbose" in out, out.count("\n") <= 10) == (True, True, True)
+    assert (
+        out.startswith("VALID: 1 run with 1 fault\n"),
+        "kinds of fault (--verbose" in out,
+        out.count("\n") <= 23,
+    ) == (True, True, True)
     assert "--kill YOUR_COMMAND" in _stored()
     assert _TOKEN not in out + _stored()
     assert FOREIGN not in _stored()
@@ -98,7 +102,7 @@ def test_the_verdict_stands_if_neither_clean_up_nor_store_work(command: Command,
         f"true {_TOKEN} {{node}}",
         *_schedule(("kill", 1)),
     )
-    assert (code, "VALID" in out.split()) == (0, True)
+    assert (code, "VALID:" in out.split()) == (0, True)
     assert "not removed from the cluster (TOPIC_AUTHORIZATION_FAILED): topic fencepost-" in err
     assert "--kill YOUR_COMMAND" in out
     assert _TOKEN not in out + err

@@ -1,0 +1,284 @@
+"""Claims: what a run is to show, and how far it has shown it.
+
+Before a run, what the user asked for becomes a list of claims. Each starts open. Only code that compares can settle
+one: it held (with the number of comparisons), it was violated, or it was waived for a named reason. A gap keeps a claim
+open, however much was compared. An open claim gives UNKNOWN, so a forgotten case, an early return or a crash cannot end
+in VALID.
+
+Example: the claim `acknowledged-records` of a run has 412 acknowledged records. The checker reads back 409, and waives
+3 as `last-replica-standing`. The counts balance, and the claim has held.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any, NamedTuple, Self
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+
+
+class ClaimKind(StrEnum):
+    """What a claim says. Results list claims in this order."""
+
+    SINGLE_CONTROLLER = "single-controller"
+    EPOCH_FENCING = "epoch-fencing"
+    COMMITTED_OFFSETS = "committed-offsets"
+    ACKNOWLEDGED_RECORDS = "acknowledged-records"
+    METADATA_CONSISTENCY = "metadata-consistency"
+    REPLICATED_LOGS = "replicated-logs"
+    TRANSACTIONS = "transactions"
+    CONSUMER_GROUPS = "consumer-groups"
+    PIPELINE = "pipeline"
+    RECOVERY = "recovery"
+    VERIFY = "verify"
+    CLIENT_LIBRARY = "client-library"
+    CONSISTENCY = "consistency"
+    FAULT = "fault"
+    COMPLETE_RUN = "complete-run"
+
+    @property
+    def is_guarantee(self) -> bool:
+        """Whether it is about the system under test. The other kinds say that the test itself was sound."""
+        return self not in (ClaimKind.FAULT, ClaimKind.COMPLETE_RUN)
+
+    @property
+    def words(self) -> str:
+        """Its name in results: "single controller"."""
+        return self.value.replace("-", " ")
+
+
+#: The subject of the claims about the user's program, where the cluster has a claim of the same kind.
+APPLICATION = "application"
+
+
+class ClaimId(NamedTuple):
+    """Names a claim. subject: tells claims of one kind apart, such as the pipeline `orders:invoices`."""
+
+    kind: ClaimKind
+    subject: str = ""
+
+
+class Status(StrEnum):
+    """How far a claim is settled."""
+
+    OPEN = "open"
+    HELD = "held"
+    VIOLATED = "violated"
+    WAIVED = "waived"
+
+
+class Count(StrEnum):
+    """What a claim can count besides its comparisons."""
+
+    #: The two sides of a balance: ACKNOWLEDGED = READ_BACK + LOST + EXPECTED_LOSSES + NOT_READ.
+    ACKNOWLEDGED = "acknowledged"
+    READ_BACK = "read_back"
+    LOST = "lost"
+    #: Waived: lost in a way that Kafka's guarantees or `--allow` accept.
+    EXPECTED_LOSSES = "expected_losses"
+    #: Waived: no client could read it at the end, for example because its topic was deleted.
+    NOT_READ = "not_read"
+    #: The events that could have broken the claim, such as controller failovers for `single-controller`.
+    CHALLENGES = "challenges"
+    ELECTIONS = "elections"
+    COMMITTED = "committed"
+    ABORTED = "aborted"
+    #: The input records of a pipeline, or the faults that were injected.
+    RECORDS = "records"
+    INJECTED = "injected"
+
+
+@dataclass(slots=True)
+class Checks:
+    """The checks of one rule.
+
+    compared: the checks that were made.
+    violated: those that found a violation.
+    tolerated: those that found an expected loss, by its reason.
+    skipped: the checks that could not be made, by their reason.
+    """
+
+    compared: int = 0
+    violated: int = 0
+    tolerated: Counter[str] = field(default_factory=Counter)
+    skipped: Counter[str] = field(default_factory=Counter)
+
+    def __bool__(self) -> bool:
+        """Whether any check was made or skipped."""
+        return bool(self.compared or self.violated or self.tolerated or self.skipped)
+
+    @property
+    def skipped_share(self) -> float:
+        """The share of the checks that could not be made, from 0 to 1."""
+        skipped = self.skipped.total()
+        return skipped / (skipped + self.compared) if skipped else 0.0
+
+    def add(self, other: "Checks") -> None:
+        """Add the checks of another checker or run."""
+        self.compared += other.compared
+        self.violated += other.violated
+        self.tolerated.update(other.tolerated)
+        self.skipped.update(other.skipped)
+
+
+@dataclass(slots=True)
+class Claim:
+    """One thing that a run, or a series of runs, is to show.
+
+    kind, subject: as in `ClaimId`.
+    rules: the checks of each rule that it rests on, by the rule's name.
+    confirmed, refuted: its comparisons and violations that belong to no rule, such as that a fault was injected.
+    waivers: what was left out of it besides the checks of rules, by the name of the reason.
+    counts: how hard it was tried.
+    gaps: why it is open.
+    covers, limits: what of the user's program it is about, and what it says nothing about, a phrase each.
+    """
+
+    kind: ClaimKind
+    subject: str = ""
+    rules: dict[str, Checks] = field(default_factory=dict)
+    confirmed: int = 0
+    refuted: int = 0
+    waivers: Counter[str] = field(default_factory=Counter)
+    counts: Counter[Count] = field(default_factory=Counter)
+    gaps: list[Gap] = field(default_factory=list)
+    covers: list[str] = field(default_factory=list)
+    limits: list[str] = field(default_factory=list)
+
+    @property
+    def id(self) -> ClaimId:
+        return ClaimId(self.kind, self.subject)
+
+    @property
+    def title(self) -> str:
+        """Its name in results: "single controller", "pipeline orders:invoices"."""
+        if self.subject == APPLICATION:
+            return "progress" if self.kind == ClaimKind.RECOVERY else "acknowledged writes"
+        return f"{self.kind.words} {self.subject}".rstrip()
+
+    @property
+    def comparisons(self) -> int:
+        return self.confirmed + sum(checks.compared for checks in self.rules.values())
+
+    @property
+    def violations(self) -> int:
+        return self.refuted + sum(checks.violated for checks in self.rules.values())
+
+    @property
+    def waived(self) -> Counter[str]:
+        """All that was skipped, tolerated or left out, by the name of the reason."""
+        waived = Counter(self.waivers)
+        for checks in self.rules.values():
+            waived.update(checks.skipped)
+            waived.update(checks.tolerated)
+        return waived
+
+    @property
+    def status(self) -> Status:
+        """It follows from the fields, so nothing can overwrite it."""
+        if self.violations:
+            return Status.VIOLATED
+        if self.gaps:
+            return Status.OPEN
+        if self.comparisons:
+            return Status.HELD
+        return Status.WAIVED if self.waived else Status.OPEN
+
+    def checks(self, rule: str) -> Checks:
+        """Return the checks of a rule, to add to them."""
+        if rule not in self.rules:
+            self.rules[rule] = Checks()
+        return self.rules[rule]
+
+    def confirm(self, comparisons: int = 1) -> None:
+        """Count comparisons that belong to no rule."""
+        self.confirmed += comparisons
+
+    def waive(self, reason: str, number: int = 1) -> None:
+        """Leave something out for a named reason. If nothing else is compared, the whole claim is waived."""
+        if number:
+            self.waivers[reason] += number
+
+    def count(self, what: Count, number: int = 1) -> None:
+        """Add to `counts`."""
+        self.counts[what] += number
+
+    def leave_open(self, gap: Gap) -> None:
+        """Record why the claim is not settled."""
+        if gap not in self.gaps:
+            self.gaps.append(gap)
+
+    def add(self, other: "Claim") -> None:
+        """Add what another checker or run has found about the same claim."""
+        for rule, checks in other.rules.items():
+            self.checks(rule).add(checks)
+        self.confirmed += other.confirmed
+        self.refuted += other.refuted
+        self.waivers.update(other.waivers)
+        self.counts.update(other.counts)
+        for gap in other.gaps:
+            self.leave_open(gap)
+        self.covers += other.covers
+        self.limits += other.limits
+
+    def to_json(self) -> dict[str, Any]:
+        """Return an entry of the field `claims` of `--json`."""
+        return {
+            "kind": self.kind.value,
+            "subject": self.subject,
+            "status": self.status.value,
+            "comparisons": self.comparisons,
+            "violations": self.violations,
+            "waived": dict(self.waived),
+            "counts": {what.value: number for what, number in self.counts.items()},
+            "rules": {rule: _checks_json(checks) for rule, checks in self.rules.items() if checks},
+            "gaps": [gap.to_json() for gap in self.gaps],
+        }
+
+    @classmethod
+    def from_json(cls, data: Mapping[str, Any]) -> Self:
+        """The inverse of `to_json`, except that gaps have their reported kinds, and that phrases are left out."""
+        claim = cls(ClaimKind(data["kind"]), data["subject"])
+        for rule, one in data["rules"].items():
+            tolerated, skipped = Counter(one.get("tolerated", {})), Counter(one.get("skipped", {}))
+            claim.rules[rule] = Checks(one["compared"], one.get("violated", 0), tolerated, skipped)
+        claim.confirmed = data["comparisons"] - claim.comparisons
+        claim.refuted = data["violations"] - claim.violations
+        claim.waivers = Counter(data["waived"]) - claim.waived
+        claim.counts = Counter({Count(what): number for what, number in data["counts"].items()})
+        claim.gaps = [Gap(GapKind(gap["kind"]), gap["message"]) for gap in data["gaps"]]
+        return claim
+
+
+def _checks_json(checks: Checks) -> dict[str, Any]:
+    others = {"violated": checks.violated, "tolerated": dict(checks.tolerated), "skipped": dict(checks.skipped)}
+    return {"compared": checks.compared, **{name: value for name, value in others.items() if value}}
+
+
+class Claims(dict[ClaimId, Claim]):
+    """The claims of a checker, a run or a series. Looking one up makes it, as an open claim."""
+
+    def __missing__(self, claim: ClaimId) -> Claim:
+        made = self[claim] = Claim(*claim)
+        return made
+
+    def add(self, claims: Iterable[Claim]) -> None:
+        """Add what a checker or a run has found."""
+        for claim in claims:
+            self[claim.id].add(claim)
+
+    def in_order(self) -> list[Claim]:
+        """Return the claims in the order of their kinds."""
+        kinds = list(ClaimKind)
+        return sorted(self.values(), key=lambda claim: kinds.index(claim.kind))
+
+
+def checks_by_rule(claims: Iterable[Claim]) -> dict[str, Checks]:
+    """Return the checks of each rule that has any, added up over the claims."""
+    total: dict[str, Checks] = {}
+    for claim in claims:
+        for rule, checks in claim.rules.items():
+            if checks:
+                total.setdefault(rule, Checks()).add(checks)
+    return total

@@ -1,0 +1,77 @@
+"""A verdict with its claims. All that results say about a verdict is derived from these."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Self
+
+from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.decision import INVALID, NOTHING_CHECKED, UNKNOWN, Evidence, verdict_of
+from fencepost.checkers.core.gaps import Gap, GapKind
+
+#: The reason for which the claim about the schedule leaves out a generated fault.
+NOT_INJECTED = "not-injected"
+#: These gaps are not worth a line if the run has ended early, or has a violation.
+_CONSEQUENCES = (GapKind.UNSETTLED, GapKind.NO_FAULT)
+#: The gaps that a run to its end can have. They cannot explain why a claim was not settled.
+_OF_WHOLE_RUNS = (GapKind.FAULT_MISSED, GapKind.NOT_TRIGGERED, GapKind.IDLE_WORKLOAD, GapKind.NOTHING_RECEIVED)
+
+
+@dataclass(frozen=True, slots=True)
+class Conclusion:
+    """The verdict on a run or on a series of runs, and what it rests on.
+
+    gaps: the reasons against VALID that are worth telling.
+    """
+
+    verdict: str
+    claims: Sequence[Claim]
+    gaps: Sequence[Gap]
+    evidence: Evidence
+
+    @classmethod
+    def of(cls, claims: Sequence[Claim], idle_checkers: int = 0, told: Sequence[Gap] = ()) -> Self:
+        """Conclude from the claims.
+
+        idle_checkers: the number of checkers that had nothing to check.
+        told: the gaps to tell, if not those of all claims.
+        """
+        verdict = verdict_of(claims)
+        gaps = list(told) or _telling([gap for claim in claims for gap in claim.gaps], verdict)
+        if verdict == UNKNOWN and not gaps:
+            gaps = [Gap(GapKind.NOT_CHECKED, NOTHING_CHECKED)]
+        evidence = _evidence(claims)
+        evidence.leave_out("checkers with nothing to check", idle_checkers)
+        evidence.gap(*(gap.message for gap in gaps))
+        return cls(verdict, claims, gaps, evidence)
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the fields `claims`, `evidence` and `gaps` of `--json`."""
+        return {
+            "claims": [claim.to_json() for claim in self.claims],
+            "evidence": self.evidence.to_json(),
+            "gaps": [gap.to_json() for gap in self.gaps],
+        }
+
+
+def _telling(gaps: Sequence[Gap], verdict: str) -> list[Gap]:
+    """Return the gaps without those that only follow from another gap or from a violation. Crashes come first."""
+    ordered = sorted(dict.fromkeys(gaps), key=lambda gap: gap.kind.reported not in (GapKind.CRASH, GapKind.DAMAGED))
+    causes = [gap for gap in ordered if gap.kind not in _CONSEQUENCES]
+    if verdict == INVALID or any(gap.kind not in _OF_WHOLE_RUNS for gap in causes):
+        return causes
+    unsettled = [gap for gap in ordered if gap.kind == GapKind.UNSETTLED]
+    return [*causes, *unsettled] if causes else ordered
+
+
+def _evidence(claims: Sequence[Claim]) -> Evidence:
+    evidence = Evidence()
+    for claim in claims:
+        if claim.kind.is_guarantee:
+            evidence.check(f"comparisons for {claim.title}", claim.comparisons)
+        if claim.kind == ClaimKind.FAULT:
+            evidence.leave_out("faults that were not injected", claim.waivers[NOT_INJECTED])
+        for rule, checks in claim.rules.items():
+            evidence.leave_out("expected losses", checks.tolerated.total())
+            for reason, number in checks.skipped.items():
+                evidence.leave_out(f"checks of {rule} ({reason})", number)
+    return evidence

@@ -1,0 +1,112 @@
+"""The one way to combine runs: those of a campaign, of several scenarios, of a row of `advise`, or of a property test.
+
+A series is INVALID if a run is. It is UNKNOWN if a run is, unless that run is set aside. A run is set aside only if
+chance explains each of its gaps, and only up to a share of all runs. Its comparisons do not count.
+
+Example: no generated fault is injected in 2 of 24 runs. They are set aside, and the other 22 make the campaign VALID.
+If a checker had crashed in one of the two, the campaign would be UNKNOWN.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+
+from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.histories.plurals import count
+
+#: At most this share of the runs may be set aside.
+MOST_SET_ASIDE = 0.75
+#: A series with a margin may exceed that share by this many standard deviations. One whose true share is within the
+#: limit then fails about once in a thousand times.
+MARGIN = 3
+
+#: What chance explains if the faults are generated, and if the operations or the input are too.
+OF_GENERATED_FAULTS = (GapKind.NO_FAULT, GapKind.NOT_TRIGGERED)
+OF_GENERATED_EXAMPLES = (*OF_GENERATED_FAULTS, GapKind.IDLE_WORKLOAD, GapKind.NOTHING_RECEIVED)
+#: What it explains if the faults are written down.
+OF_SCENARIOS = (GapKind.NOT_TRIGGERED,)
+
+
+def is_by_chance(gaps: Sequence[Gap], kinds: Collection[GapKind]) -> bool:
+    """Whether a run has gaps, and all are of these kinds."""
+    return bool(gaps) and all(gap.kind in kinds for gap in gaps)
+
+
+class Series:
+    """Adds up runs. Its size does not grow with their number.
+
+    by_chance: the kinds of gap for which a run is set aside.
+    has_margin: the runs are a random sample that may be small, such as the examples of a property test.
+    verdicts: the number of runs with each verdict, including those that are set aside.
+    set_aside: the number of runs that are set aside, by their first gap.
+    """
+
+    def __init__(self, by_chance: Collection[GapKind], has_margin: bool = False) -> None:
+        self.by_chance, self.has_margin = by_chance, has_margin
+        self.verdicts = Counter[str]()
+        self.set_aside = Counter[GapKind]()
+        self._claims = Claims()
+        self._examples: dict[GapKind, Gap] = {}
+        self._first_unknown: Gap | None = None
+
+    def add(self, verdict: str, gaps: Sequence[Gap] = (), claims: Iterable[Claim] = (), name: str = "") -> None:
+        """Count a run. name: such as "seed 7"; it comes before the run's gap if that makes the series UNKNOWN."""
+        self.verdicts[verdict] += 1
+        if verdict == UNKNOWN and is_by_chance(gaps, self.by_chance):
+            self.set_aside[gaps[0].kind] += 1
+            self._examples.setdefault(gaps[0].kind, gaps[0])
+            return
+        if verdict == UNKNOWN and self._first_unknown is None:
+            causes = [gap for gap in gaps if gap.kind not in self.by_chance]
+            kind, message = causes[0] if causes else Gap(GapKind.NOT_CHECKED, "its verdict is unknown")
+            self._first_unknown = Gap(kind, f"{name}: {message}" if name else message)
+        for claim in claims:
+            total = self._claims[claim.id]
+            total.add(claim)
+            # Sentences differ from run to run. A claim that any run has left open keeps the first reason.
+            del total.gaps[1:], total.covers[:], total.limits[:]
+
+    @property
+    def runs(self) -> int:
+        return self.verdicts.total()
+
+    @property
+    def tested(self) -> int:
+        """The number of runs that are valid or invalid."""
+        return self.verdicts[VALID] + self.verdicts[INVALID]
+
+    @property
+    def gaps(self) -> list[Gap]:
+        """Why the runs do not support VALID: the first run that is UNKNOWN, and that too many are set aside."""
+        gaps = [] if self._first_unknown is None else [self._first_unknown]
+        if self.set_aside.total() > self._most_set_aside():
+            ((kind, _),) = self.set_aside.most_common(1)
+            share = f"{self.set_aside.total()} of {count(self.runs, 'run')} tested nothing"
+            limit = f"at most {MOST_SET_ASIDE:.0%} may be set aside"
+            gaps.append(Gap(kind, f"{share}, and {limit}; the usual reason: {self._examples[kind].message}"))
+        return gaps
+
+    def _most_set_aside(self) -> float:
+        deviation = math.sqrt(self.runs * MOST_SET_ASIDE * (1 - MOST_SET_ASIDE)) if self.has_margin else 0
+        return min(MOST_SET_ASIDE * self.runs + MARGIN * deviation, max(0, self.runs - 1))
+
+    def conclude(self, own_claims: Iterable[Claim] = ()) -> Conclusion:
+        """Return the verdict on all runs. own_claims: those of the series as a whole, such as a kind of fault."""
+        claims, own = Claims(), list(own_claims)
+        claims.add([*self._claims.values(), *own])
+        whole = claims[ClaimId(ClaimKind.COMPLETE_RUN)]
+        whole.confirm(self.tested)
+        own_gaps = [gap for claim in own for gap in claim.gaps]
+        # A claim of the series says more about the cause than the share does.
+        told = sorted(dict.fromkeys([*self.gaps, *own_gaps]), key=lambda gap: gap.kind in self.by_chance)
+        for gap in self.gaps:
+            whole.leave_open(gap)
+        if self.verdicts[INVALID] and not any(claim.violations for claim in claims.values()):
+            whole.refuted = self.verdicts[INVALID]
+        conclusion = Conclusion.of(claims.in_order(), told=told)
+        conclusion.evidence.check("runs", self.tested)
+        conclusion.evidence.leave_out("runs in which no fault was injected", self.set_aside.total())
+        return conclusion

@@ -1,0 +1,36 @@
+"""Decides whether an acknowledged write may go without a final read.
+
+The header says beforehand what the clients will read at the end. If such a read is missing or has failed, the history
+must show why. Example: broker 3 stays down, and it was the only replica of orders-0 in the ISR.
+"""
+
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.rule import INTACT_RECORDS
+from fencepost.checkers.policy.causes import NO_CAUSE, NO_FINAL_READ, Reason
+from fencepost.checkers.policy.policy import Finding
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
+
+
+def why_records_unread(header: Header, state: SharedState, partition: str) -> Reason | None:
+    """Return why no final read of a partition has succeeded, or None if one had to."""
+    is_announced = header.final_reads is None or partition in header.final_reads
+    if header.claims is None or not is_announced:
+        return NO_FINAL_READ
+    return _why_unavailable(header, state, partition)
+
+
+def why_offset_unread(header: Header, state: SharedState, group: str, partition: str) -> Reason | None:
+    """Like `why_records_unread`, for a group's offset of a partition."""
+    is_announced = header.final_offsets is None or partition in header.final_offsets.get(group, ())
+    if header.claims is None or not is_announced:
+        return NO_FINAL_READ
+    return _why_unavailable(header, state, state.metadata.home(OFFSETS_TOPIC, group))
+
+
+def _why_unavailable(header: Header, state: SharedState, partition: str) -> Reason | None:
+    survivors = Survivors(header, state)
+    cause = survivors.seen_unavailable(partition) if header.is_real_kafka else survivors.unavailable(partition)
+    return cause.reason or state.policy.decide(Finding(NO_CAUSE, INTACT_RECORDS, (NEVER,), partition)).reason

@@ -1,0 +1,35 @@
+"""Accounts for every record that Fencepost's own clients had acknowledged, and for every record that they read.
+
+An acknowledged record is in a final read, or it is lost, or the history shows why no client could read it. Example: the
+final read of orders-0 is empty, although the leader's high watermark was past "p1-7". Nothing accounts for that record,
+so the claim stays open.
+"""
+
+from collections.abc import Iterator, Mapping
+
+from fencepost.checkers.core.claims import Claim, Count
+from fencepost.checkers.kafka.guarantees.operations import OperationReader
+from fencepost.histories.plurals import count
+
+
+def account_for_records(reader: OperationReader, lost: Mapping[str, Count], claim: Claim) -> Iterator[str]:
+    """Count the fate of each acknowledged record, and yield a sentence for each partition that does not balance.
+
+    lost: the records whose loss has been reported, each as `LOST` or `EXPECTED_LOSSES`.
+    """
+    read_back = {(read.key, record) for _, read in reader.finals for _, record in read.records}
+    unexplained: dict[str, int] = {}
+    for key, send in reader.acknowledged:
+        record = send.records[0]
+        if record in lost:
+            claim.count(lost[record])
+        elif (key, record) in read_back:
+            claim.count(Count.READ_BACK)
+        elif (absence := reader.why_absent(key, send)) is None:
+            unexplained[key] = unexplained.get(key, 0) + 1
+        else:
+            claim.count(absence.fate)
+            if absence.reason is not None:
+                claim.waive(absence.reason.name)
+    for key, number in unexplained.items():
+        yield f"no final read of {key} shows {count(number, 'acknowledged record')}, and nothing explains that"

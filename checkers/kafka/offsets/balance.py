@@ -1,0 +1,81 @@
+"""Accounts for every offset commit that was acknowledged to a client: it is read back, lost, or waived.
+
+Example: a commit of orders-0 is acknowledged. The final read of its group answers without that partition. Nothing
+accounts for the commit, so the claim stays open.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from fencepost.checkers.core.claims import Claim, Count
+from fencepost.checkers.kafka.final_reads import why_offset_unread
+from fencepost.checkers.policy.causes import AFTER_FINAL_READ, DELETED_TOPIC, Reason
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+
+
+class _Commit(NamedTuple):
+    """An acknowledged commit. answer: the index of its `ok`."""
+
+    answer: int
+    group: str
+    partitions: tuple[str, ...]
+
+
+class CommitBalance:
+    """The fate of each commit. The checker that compares offsets tells it what it has seen."""
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        self._header, self._state = header, state
+        self._commits: list[_Commit] = []
+        #: (group, partition) -> the index at which the last final read began whose offset was compared
+        self._compared: dict[tuple[str, str], int] = {}
+        #: the index of a commit's `ok` -> how it was lost
+        self._losses: dict[int, Count] = {}
+
+    def acknowledged(self, invocation: ev.CommitOffsets, answer: ev.CommitOffsets) -> None:
+        """Take a commit that must be accounted for."""
+        offsets = invocation.offsets if answer.offsets is None else answer.offsets
+        if offsets:
+            self._commits.append(_Commit(answer.index, answer.key, tuple(offsets)))
+
+    def compared(self, group: str, partition: str, invocation: Event) -> None:
+        """Note that the offset which a read returned was compared with the commits. Only a final read counts."""
+        if isinstance(invocation, ev.FinalOffsets):
+            self._compared[group, partition] = max(invocation.index, self._compared.get((group, partition), 0))
+
+    def lost(self, answer: int, is_expected: bool) -> None:
+        """Note that a read did not return a commit. answer: the index of the commit's `ok`."""
+        if self._losses.get(answer) != Count.LOST:
+            self._losses[answer] = Count.EXPECTED_LOSSES if is_expected else Count.LOST
+
+    def settle(self, claim: Claim, is_deleted: Callable[[str], bool]) -> Iterator[str]:
+        """Count each commit that is accounted for, and yield a sentence for each group that has others.
+
+        is_deleted: whether a client asked to delete a partition's topic.
+        """
+        unexplained: dict[str, str] = {}
+        for commit in self._commits:
+            reasons = {
+                partition: DELETED_TOPIC if is_deleted(partition) else self._why_unread(commit, partition)
+                for partition in commit.partitions
+                if self._compared.get((commit.group, partition), -1) < commit.answer
+            }
+            if commit.answer in self._losses:
+                claim.count(self._losses[commit.answer])
+            elif missing := [partition for partition, reason in reasons.items() if reason is None]:
+                unexplained.setdefault(commit.group, missing[0])
+            elif reason := next(iter(reasons.values()), None):
+                claim.count(Count.NOT_READ)
+                claim.waive(reason.name)
+            else:
+                claim.count(Count.READ_BACK)
+        for group, partition in unexplained.items():
+            yield f"no final read shows the offset that the group {group} has committed for {partition}"
+
+    def _why_unread(self, commit: _Commit, partition: str) -> Reason | None:
+        if (commit.group, partition) in self._compared:
+            return AFTER_FINAL_READ
+        return why_offset_unread(self._header, self._state, commit.group, partition)

@@ -1,0 +1,154 @@
+"""Counts from the history itself, apart from the checkers: what must balance, and how hard each claim was tried.
+
+Every record and offset commit that a client had acknowledged must be accounted for by the checker that compares:
+
+    acknowledged = read back + lost + waived
+
+Example: clients have 271 records acknowledged, and each final read is empty. Nothing explains 271 records, so the
+claim stays open.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TypeVar
+
+from fencepost.checkers.core.claims import APPLICATION, Claim, ClaimId, ClaimKind, Claims, Count
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, NEVER, acknowledged_records
+from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import FAIL, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.header import Header
+from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary.declaration import Declared
+
+#: The events of a history by their names.
+ByKind = Mapping[str, Sequence[Event]]
+E = TypeVar("E", bound=Declared)
+
+_ACCOUNTED = (Count.READ_BACK, Count.LOST, Count.EXPECTED_LOSSES, Count.NOT_READ)
+_THINGS = {ClaimKind.ACKNOWLEDGED_RECORDS: "record", ClaimKind.COMMITTED_OFFSETS: "offset commit"}
+#: The errors with which a node refuses a request because of its epoch, generation or version.
+_FENCED = frozenset(
+    {
+        *("STALE_BROKER_EPOCH", "STALE_CONTROLLER_EPOCH", "FENCED_LEADER_EPOCH", "INVALID_UPDATE_VERSION"),
+        *("ILLEGAL_GENERATION", "FENCED_INSTANCE_ID", "FENCED_MEMBER_EPOCH", "STALE_MEMBER_EPOCH"),
+        *("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "TRANSACTION_COORDINATOR_FENCED"),
+    }
+)
+
+
+def all_of(events: ByKind, kind: type[E]) -> Iterator[E]:
+    """Yield the events of one class, in their order."""
+    return (event for event in events.get(kind.F, ()) if isinstance(event, kind))
+
+
+def audit(header: Header, events: ByKind, claims: Claims) -> None:
+    """Count what clients had acknowledged, and leave open each claim whose counts do not balance."""
+    if header.application is None:
+        records = sum(map(acknowledged_records, [*all_of(events, ev.Produce), *all_of(events, ev.Txn)]))
+        commits = sum(event.type == OK and event.offsets != {} for event in all_of(events, ev.CommitOffsets))
+        for kind, number in ((ClaimKind.ACKNOWLEDGED_RECORDS, records), (ClaimKind.COMMITTED_OFFSETS, commits)):
+            if number:
+                claims[ClaimId(kind)].count(Count.ACKNOWLEDGED, number)
+    elif header.client is None:
+        _audit_application(Facts.of(header), events, claims)
+    for claim in claims.values():
+        acknowledged, accounted = claim.counts[Count.ACKNOWLEDGED], sum(claim.counts[what] for what in _ACCOUNTED)
+        if acknowledged != accounted and not claim.gaps:
+            things = count(acknowledged, f"acknowledged {_THINGS.get(claim.kind, 'write')}")
+            words = f"the counts do not balance: {things}, but {accounted:,} read back, lost or waived"
+            claim.leave_open(Gap(GapKind.UNSETTLED, words))
+
+
+def _audit_application(facts: Facts, events: ByKind, claims: Claims) -> None:
+    """Retries make the exact number a matter for the checker. It must have found some write, if there was any."""
+    has_written = any(
+        event.type == OK and event.client_id != facts.own_client and facts.first_event <= event.index < facts.last_event
+        for event in all_of(events, ev.AppProduce)
+    )
+    claim = claims.get(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION))
+    if has_written and claim is not None and not claim.counts[Count.ACKNOWLEDGED]:
+        claim.leave_open(Gap(GapKind.UNSETTLED, "the application's writes were acknowledged, but none was checked"))
+
+
+def count_challenges(events: ByKind, claims: Claims) -> None:
+    """Add to each claim how often something happened that could have broken it."""
+    claim = claims.get
+    elections = _elections(events)
+    _add(claim(ClaimId(ClaimKind.SINGLE_CONTROLLER)), Count.ELECTIONS, elections)
+    failovers = max(0, elections - 1)
+    transactions = [event.type for event in all_of(events, ev.Txn)]
+    _add(claim(ClaimId(ClaimKind.TRANSACTIONS)), Count.COMMITTED, transactions.count(OK))
+    _add(claim(ClaimId(ClaimKind.TRANSACTIONS)), Count.ABORTED, transactions.count(FAIL))
+    restarts = len(events.get(ev.NodeStarted.F, ())) - len({event.node for event in all_of(events, ev.NodeStarted)})
+    leaders = _leader_changes(events)
+    written, coordinators = _first_records(events), _coordinator_changes(events, leaders, _first_commits(events))
+    expired = len(events.get(ev.GroupMemberExpired.F, ())) + sum(
+        one.how == "lost" for one in all_of(events, ev.ConsumerRebalanced)
+    )
+    disturbed = sum(one.error not in (None, ABORTED_ON_PURPOSE) for one in all_of(events, ev.Txn))
+    disturbed += sum(event.key.startswith(TRANSACTIONS_TOPIC) for event in leaders)
+    for kind, challenges in (
+        (ClaimKind.SINGLE_CONTROLLER, failovers),
+        (ClaimKind.EPOCH_FENCING, _refused_requests(events)),
+        (ClaimKind.METADATA_CONSISTENCY, failovers + restarts),
+        (ClaimKind.ACKNOWLEDGED_RECORDS, sum(one.index > written.get(one.key, NEVER) for one in leaders)),
+        (ClaimKind.REPLICATED_LOGS, failovers + restarts + len(leaders)),
+        (ClaimKind.COMMITTED_OFFSETS, coordinators),
+        (ClaimKind.TRANSACTIONS, disturbed),
+        (ClaimKind.CONSUMER_GROUPS, coordinators + expired),
+    ):
+        _add(claim(ClaimId(kind)), Count.CHALLENGES, challenges)
+
+
+def _add(claim: Claim | None, what: Count, number: int) -> None:
+    if claim is not None:
+        claim.count(what, number)
+
+
+def _elections(events: ByKind) -> int:
+    """Real servers report no claims, only the leaders of the quorum's epochs."""
+    claimed = len(events.get(ev.ControllerClaimed.F, ()))
+    return claimed or len({event.leader_epoch for event in all_of(events, ev.RaftState) if event.state == "leader"})
+
+
+def _refused_requests(events: ByKind) -> int:
+    """Count the refusals that nodes have observed. The failure of a client only repeats one of them."""
+    kinds = (ev.RequestFenced, ev.AlterPartition, ev.BrokerHeartbeat, ev.GroupResponse, ev.TxnResponse, ev.StaleRequest)
+    return sum(event.error in _FENCED for kind in kinds for event in events.get(kind.F, ()))
+
+
+def _leader_changes(events: ByKind) -> list[ev.LeaderStart | ev.LeaderSeen]:
+    """Return the events that show a partition with another leader than before."""
+    changes: list[ev.LeaderStart | ev.LeaderSeen] = []
+    newest: dict[str, ev.LeaderStart | ev.LeaderSeen] = {}
+    reports: list[ev.LeaderStart | ev.LeaderSeen] = [*all_of(events, ev.LeaderStart), *all_of(events, ev.LeaderSeen)]
+    for event in reports:
+        before = newest.setdefault(event.key, event)
+        if event.leader_epoch > before.leader_epoch:
+            newest[event.key] = event
+            if event.node != before.node:
+                changes.append(event)
+    return changes
+
+
+def _first_records(events: ByKind) -> dict[str, int]:
+    """Return the index of each partition's first acknowledgement."""
+    written = [(event.index, event.key) for event in all_of(events, ev.Produce) if event.type == OK]
+    written += [(one.index, key) for one in all_of(events, ev.Txn) if one.type == OK for key, _, _ in one.sends]
+    return {key: index for index, key in sorted(written, reverse=True)}
+
+
+def _first_commits(events: ByKind) -> dict[str, int]:
+    """Return the index of the first accepted commit in each partition of __consumer_offsets."""
+    accepted = [event for event in all_of(events, ev.OffsetCommitAccepted) if event.store != ev.ZOOKEEPER]
+    return {event.partition: event.index for event in reversed(accepted)}
+
+
+def _coordinator_changes(events: ByKind, leaders: Sequence[Event], committed: Mapping[str, int]) -> int:
+    """Count the new coordinators after a commit. Real brokers do not show which partition stores a group's offsets."""
+    if committed:
+        return sum(one.index > committed.get(one.key, NEVER) for one in all_of(events, ev.CoordinatorLoaded))
+    first = next((event.index for event in all_of(events, ev.CommitOffsets) if event.type == OK), NEVER)
+    return sum(event.index > first and str(event.key).startswith(OFFSETS_TOPIC) for event in leaders)

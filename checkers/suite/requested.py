@@ -1,0 +1,79 @@
+"""Turns what the user asked for into claims, before the run.
+
+The header stores them. So a claim stays open even if the field that calls for its checker is lost later.
+"""
+
+from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind
+from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.checkers.kafka.client_library.facts import ClientFacts
+from fencepost.checkers.kafka.run.requested_faults import claims_about_faults
+from fencepost.histories.header import Header
+
+#: The simulation observes every node, so it claims these in each run.
+_OF_EVERY_SIMULATION = (
+    ClaimKind.SINGLE_CONTROLLER,
+    ClaimKind.EPOCH_FENCING,
+    ClaimKind.METADATA_CONSISTENCY,
+    ClaimKind.REPLICATED_LOGS,
+    ClaimKind.RECOVERY,
+)
+#: The claims of a simulated workload, each with the operations that call for it.
+_OF_OPERATIONS = {
+    ClaimKind.COMMITTED_OFFSETS: ("commit-offsets", "final-offsets"),
+    ClaimKind.ACKNOWLEDGED_RECORDS: ("produce", "txn"),
+    ClaimKind.CONSUMER_GROUPS: ("subscribe",),
+}
+#: Real brokers show these only if their observer can see the event.
+_OF_OBSERVATIONS = {
+    ClaimKind.SINGLE_CONTROLLER: "raft-state",
+    ClaimKind.EPOCH_FENCING: "stale-request",
+}
+
+
+def with_claims(header: Header) -> Header:
+    """Return a copy of the header that stores the claims which its other fields call for."""
+    return header.updated(Header(claims=[[claim.kind.value, claim.subject] for claim in _claims_of(header)]))
+
+
+def requested_claims(header: Header) -> list[ClaimId]:
+    """Return the claims that a run must settle. Raises ValueError for a stored claim that is not known.
+
+    A history of an earlier release stores no claims. It has those that its checkers work on, and those about faults.
+    """
+    if header.claims is None:
+        return claims_about_faults(header)
+    stored = [ClaimId(ClaimKind(kind), subject) for kind, subject in header.claims]
+    return list(dict.fromkeys([*stored, *_claims_of(header)]))
+
+
+def _claims_of(header: Header) -> list[ClaimId]:
+    guarantees = [*map(ClaimId, _of_cluster(header)), *_of_program(header)]
+    return [*guarantees, *claims_about_faults(header), ClaimId(ClaimKind.COMPLETE_RUN)]
+
+
+def _of_cluster(header: Header) -> list[ClaimKind]:
+    if header.mode == ENSEMBLE:
+        return [ClaimKind.CONSISTENCY, ClaimKind.RECOVERY]
+    if header.is_real_kafka:
+        kinds = [kind for kind, observation in _OF_OBSERVATIONS.items() if header.offers(observation)]
+        kinds += [ClaimKind.COMMITTED_OFFSETS, ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.RECOVERY]
+    else:
+        kinds = list(_OF_EVERY_SIMULATION)
+        kinds += [kind for kind, names in _OF_OPERATIONS.items() if any(name in header.operations for name in names)]
+    if header.has_transactions:
+        kinds.append(ClaimKind.TRANSACTIONS)
+    return kinds
+
+
+def _of_program(header: Header) -> list[ClaimId]:
+    if header.client is not None:
+        return [ClaimId(ClaimKind.CLIENT_LIBRARY, role) for role in dict.fromkeys(ClientFacts.of(header).roles)]
+    if header.application is None:
+        return []
+    facts = Facts.of(header)
+    claims = [ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION), ClaimId(ClaimKind.RECOVERY, APPLICATION)]
+    claims += [ClaimId(ClaimKind.PIPELINE, ":".join(pipeline)) for pipeline in facts.pipelines]
+    if facts.has_verify:
+        claims.append(ClaimId(ClaimKind.VERIFY))
+    return claims

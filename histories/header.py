@@ -1,0 +1,199 @@
+"""The header of a history: what was run, and what the run claims to show.
+
+A `Header` is the JSON object of the history's first line, so it keeps the fields of other releases unchanged. Code
+reads and writes it through the typed attributes, and mypy finds a misspelt one. A field that the object lacks has its
+default, as in the histories of earlier releases. `lacking` says which fields a new history must not lack.
+"""
+
+import inspect
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+from typing import Any, Self, dataclass_transform
+
+_NOTHING: Mapping[str, Any] = MappingProxyType({})
+
+
+@dataclass_transform(kw_only_default=True, eq_default=False)
+class _TypedObject(dict[str, Any]):
+    """A JSON object. Each annotation of a subclass becomes a property that reads and writes the field of that name."""
+
+    def __init_subclass__(cls) -> None:
+        for name in inspect.get_annotations(cls):
+            setattr(cls, name, _field(name, vars(cls)[name]))
+
+    @classmethod
+    def of(cls, data: Mapping[str, Any]) -> Self:
+        """Return a copy of a JSON object, with typed attributes."""
+        made = cls()
+        made.update(data)
+        return made
+
+    def updated(self, other: Self) -> Self:
+        """Return a copy in which the fields that `other` has are replaced."""
+        return self.of({**self, **other})
+
+
+def _field(name: str, default: object) -> property:
+    def read(data: dict[str, Any]) -> object:
+        value = data.get(name)
+        return default if value is None else value
+
+    def write(data: dict[str, Any], value: object) -> None:
+        data[name] = value
+
+    return property(read, write)
+
+
+class Header(_TypedObject):
+    """What checkers know about a run besides its events. Times are microseconds."""
+
+    #: `kraft`, `zk`, `migration`, or `zookeeper` for an ensemble without Kafka. Empty if it is not known.
+    mode: str = ""
+    seed: int | None = None
+    #: The profile of a simulation's timeouts.
+    profile: str | None = None
+    #: What the run is to show, made before it began: [kind, subject] of each claim. None in earlier releases.
+    claims: Sequence[Sequence[str]] | None = None
+
+    # The cluster.
+    controllers: Sequence[int] = ()
+    brokers: Sequence[int] = ()
+    voters: Sequence[int] = ()
+    zookeepers: Sequence[int] = ()
+    racks: Mapping[str, Sequence[int]] = _NOTHING
+    #: The configuration, in Kafka's names and units.
+    properties: Mapping[str, str] = _NOTHING
+    topic_config: Mapping[str, str] = _NOTHING
+    zookeeper_properties: Mapping[str, str] = _NOTHING
+    #: The timeouts of `properties`, by the names of the model's configuration.
+    timing: Mapping[str, int] = _NOTHING
+    #: The factor by which the times in `properties` and `timing` were shortened.
+    times_divided_by: int = 1
+    #: The observations that can occur. None stands for all.
+    observations: Sequence[str] | None = None
+    #: The time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
+    recovery_us: Mapping[str, int] = _NOTHING
+    #: Whether expected losses are tolerated.
+    excuses: bool = True
+    #: Set only in the views of a migration, whose `mode` is that of one side.
+    is_migration: bool = False
+
+    # The clients.
+    clients: Sequence[int] = ()
+    #: The principal of each client, in the order of `clients`.
+    principals: Sequence[str] = ()
+    producer_properties: Mapping[str, str] = _NOTHING
+    #: The properties of consumers before Kafka 0.9.
+    consumer_config: Mapping[str, str] = _NOTHING
+    api_timeout_us: int = 0
+    transactions: bool = False
+    reports_rebalances: bool = False
+    retries_without_idempotence: bool = False
+
+    # The workload.
+    scheduled_operations: int = 0
+    #: The kinds of operation that it has, such as `produce`.
+    operations: Sequence[str] = ()
+    #: At the end of a simulation, how many of each kind the clients have begun, by their own count.
+    begun_operations: Mapping[str, int] = _NOTHING
+    has_final_reads: bool = False
+    #: The partitions that clients will read at the end. None stands for all.
+    final_reads: Sequence[str] | None = None
+    #: By group, the partitions whose committed offsets they will read then. None stands for all.
+    final_offsets: Mapping[str, Sequence[str]] | None = None
+    #: What hand-written operations must test, and their `acks` other than -1.
+    asked_operations: Sequence[str] = ()
+    asked_acks: Sequence[int] = ()
+    #: The number of operations that were added to hand-written ones, by purpose.
+    service_operations: Mapping[str, int] = _NOTHING
+    #: Every produce may fail.
+    optional_writes: bool = False
+
+    # The faults.
+    scheduled_faults: int = 0
+    #: The positions in the schedule of the faults that must be injected.
+    requested_faults: Sequence[int] = ()
+    #: At the end of the run, the positions of the faults whose time or point has come.
+    fired_faults: Sequence[int] = ()
+    #: The positions of the faults that a running cluster has refused with an error to its user.
+    refused_faults: Sequence[int] = ()
+    #: The kinds that the user has named for a generated schedule. Each must be injected.
+    named_faults: Sequence[str] = ()
+    #: The kinds of the faults with that flag.
+    asked: Sequence[str] = ()
+    beyond: Sequence[str] = ()
+    #: [position, point] of each hand-written fault with an `until`.
+    until_points: Sequence[tuple[int, str]] = ()
+
+    # A user's program. The checkers' `Facts` and `ClientFacts` have the fields.
+    application: Mapping[str, Any] | None = None
+    client: Mapping[str, Any] | None = None
+
+    # Real servers.
+    #: `kafka` or `zookeeper`; None for a simulation.
+    target: str | None = None
+    release: str = ""
+    #: `plain` or `transactions`.
+    workload: str | None = None
+    consumer_properties: Mapping[str, str] = _NOTHING
+    #: The extra load: its `rate` per second, `begin_us` and `end_us`.
+    load: Mapping[str, int] = _NOTHING
+    #: What went wrong with the run itself, a sentence each.
+    gaps: Sequence[str] = ()
+    #: Whether requests that still fail after the faults can be blamed on the servers.
+    recovery_checked: bool = True
+
+    @property
+    def servers(self) -> list[int]:
+        """The brokers, controllers and ZooKeeper servers. A node with two roles is there twice."""
+        return [*self.brokers, *self.controllers, *self.zookeepers]
+
+    @property
+    def is_real_kafka(self) -> bool:
+        """Whether the history comes from real brokers."""
+        return self.target == "kafka"
+
+    @property
+    def has_transactions(self) -> bool:
+        """Whether clients use transactions."""
+        return self.transactions or self.workload == "transactions"
+
+    def offers(self, *observations: str) -> bool:
+        """Whether all of these observations can occur."""
+        return self.observations is None or all(name in self.observations for name in observations)
+
+    def lacking(self) -> list[str]:
+        """Return the fields that this release writes for such a run, and that the header does not have."""
+        required = _OF_EVERY_RUN + (_OF_SIMULATIONS if self.target is None else _OF_REAL_SERVERS)
+        if self.is_real_kafka:
+            required += _OF_REAL_KAFKA
+        missing = [name for name in required if self.get(name) is None]
+        if self.application is not None:
+            missing += [f"application.{name}" for name in _OF_APPLICATIONS if name not in self.application]
+        if self.client is not None:
+            missing += [f"client.{name}" for name in _OF_CLIENTS if name not in self.client]
+        return missing
+
+
+# Stored histories with claims have exactly these. Do not add a field that a later release introduces.
+_OF_EVERY_RUN = (
+    *("mode", "seed", "claims", "controllers", "brokers", "zookeepers", "clients", "excuses"),
+    *("scheduled_faults", "requested_faults", "fired_faults", "named_faults", "asked", "beyond", "until_points"),
+)
+_OF_SIMULATIONS = (
+    *("profile", "voters", "racks", "properties", "topic_config", "zookeeper_properties", "timing"),
+    *("times_divided_by", "observations", "recovery_us", "principals", "producer_properties", "consumer_config"),
+    *("api_timeout_us", "transactions", "reports_rebalances", "retries_without_idempotence"),
+    *("scheduled_operations", "operations", "begun_operations", "has_final_reads", "asked_operations", "asked_acks"),
+    *("service_operations", "optional_writes", "refused_faults", "final_reads", "final_offsets"),
+)
+_OF_REAL_SERVERS = ("release", "gaps", "recovery_checked")
+_OF_REAL_KAFKA = (
+    *("observations", "voters", "properties", "topic_config"),
+    *("producer_properties", "consumer_properties", "workload", "load"),
+)
+_OF_APPLICATIONS = (
+    *("pipelines", "allow", "expect", "hosts", "own_client", "first_event", "healed_us", "ended_us"),
+    *("must_catch_up", "is_service", "has_verify", "was_stopped", "has_failed", "gaps", "gap_kinds"),
+)
+_OF_CLIENTS = ("library", "version", "roles", "unsupported", "serving", "can_fail_over", "has_faults", "checked_us")
