@@ -70,12 +70,19 @@ def observe_contents(
     """Record `app-records` for each batch that was sent and is readable, and `app-log` for each partition."""
     recorder = cluster.recorder
     sent = {event.batch: event.key for event in recorder.events if isinstance(event, AppProduce)}
-    for name, partition in sent.items():
-        with suppress(*UNREADABLE):
-            value = {"batch": name, **_contents(spec, batches[name], partition.rpartition("-")[0], max_bytes)}
-            recorder.observe(cluster.now_us, "app-records", None, partition, value, None, None)
+    for partition, value in batch_contents(spec, sent, batches, max_bytes):
+        recorder.observe(cluster.now_us, "app-records", None, partition, value, None, None)
     for node, partition, value in current_logs(cluster, dict.fromkeys(sent.values())):
         recorder.observe(cluster.now_us, "app-log", node, partition, value, None, None)
+
+
+def batch_contents(
+    spec: ContentSpec, sent: Mapping[str, str], batches: Mapping[str, bytes], max_bytes: int
+) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield the partition and the value of `app-records` for each readable batch. sent: its name -> its partition."""
+    for name, partition in sent.items():
+        with suppress(*UNREADABLE):
+            yield partition, {"batch": name, **_contents(spec, batches[name], partition.rpartition("-")[0], max_bytes)}
 
 
 def observe_deletions(cluster: SimulatedCluster, event: Event) -> None:

@@ -41,6 +41,7 @@ class Application(Guarantees):
         rules.SAME_OUTPUT,
         rules.CONSUMER_PROGRESS,
         rules.PRODUCER_PROGRESS,
+        rules.OUTPUT_ENDS,
         rules.VERIFIED,
     )
     views = (View.WHOLE,)
@@ -212,6 +213,8 @@ class Application(Guarantees):
             return progress
         writers = {send.owner for each in self.reader.finish() for send in each.sends if self.is_own(send)}
         self.compared(rules.PRODUCER_PROGRESS, len(writers))
+        if self._facts.was_stopped:
+            self.compared(rules.OUTPUT_ENDS, len(writers))
         self.compared(rules.CONSUMER_PROGRESS, len(coverage.checked_groups(progress)))
         self._report_progress(progress, end)
         if not claim.comparisons:

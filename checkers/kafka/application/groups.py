@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Group
-from fencepost.checkers.kafka.guarantees.traffic import Batch, Partition, Read, Stored
+from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Partition, Read, Stored
 from fencepost.histories import vocabulary as ev
 
 #: A consumer that has gone back so often without a fault is rebalancing endlessly.
@@ -14,10 +14,15 @@ _MOST_REREADS = 2
 
 
 class Advance(NamedTuple):
-    """A step forward. arrival_us: when the first record that it passed had become readable."""
+    """A step forward.
+
+    arrival_us: when the first record that it passed had become readable.
+    is_of_input: the application has not written that record itself.
+    """
 
     time_us: int
     arrival_us: int
+    is_of_input: bool
 
 
 @dataclass(slots=True, eq=False)
@@ -30,6 +35,8 @@ class Standing:
     left_us: when its last consumer left, if none is a member any more.
     is_restarting: an instance was stopped, and has not asked to join since.
     beyond_end: the partitions for which it has committed an offset that does not exist.
+    set_back: the partitions whose offset a later commit has lowered.
+    exempt: its partitions with records on which it owes no progress.
     """
 
     group: Group
@@ -42,6 +49,8 @@ class Standing:
     left_us: int | None = None
     is_restarting: bool = False
     beyond_end: list[str] = field(default_factory=list)
+    set_back: list[str] = field(default_factory=list)
+    exempt: list[Partition] = field(default_factory=list)
 
     @property
     def is_assigned(self) -> bool:
@@ -59,7 +68,10 @@ class Standing:
 
 def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end_us: int) -> Standing:
     """Return the group's position. Records that arrived after `now_us` do not count."""
-    standing = Standing(group, _partitions(reader, group))
+    partitions = _partitions(reader, group)
+    owed = _owed_topics(reader, group, partitions)
+    standing = Standing(group, [each for each in partitions if each.topic in owed])
+    standing.exempt = [each for each in partitions if each.topic not in owed and each.log and each.log.batches]
     last = {event.instance: event for event in group.membership if event.time_us <= now_us}
     if last and all(event.f == "app-leave" for event in last.values()):
         standing.left_us = max(event.time_us for event in last.values())
@@ -70,6 +82,19 @@ def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end
         _add_partition(standing, partition, now_us, faults_end_us, reader.expired.get(partition.key, 0))
     standing.advances.sort()
     return standing
+
+
+def _owed_topics(reader: ApplicationReader, group: Group, partitions: list[Partition]) -> set[str]:
+    """Return the declared inputs and the topics that it commits; all its topics if it has committed nothing.
+
+    A group may subscribe to a topic only to be assigned its partitions, as Quix Streams does with a changelog.
+    """
+    committed = {each.topic for each in partitions if group.name in each.commits}
+    if not committed:
+        return {each.topic for each in partitions}
+    attempts = (commit for commit in reader.commit_attempts if commit.key == group.name)
+    attempted = {key.rpartition("-")[0] for commit in attempts for key in commit.offsets}
+    return committed.union(attempted, reader.facts.fed, *(sources for sources, _ in reader.facts.topics))
 
 
 def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
@@ -115,9 +140,14 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     for offset, time_us in steps:
         place = bisect_right(ends, reached)
         if offset > reached and place < len(batches):
-            standing.advances.append(Advance(time_us, _arrival_us(batches[place])))
+            send = batches[place].send
+            is_of_input = send is not None and send.owner is None
+            standing.advances.append(Advance(time_us, _arrival_us(batches[place]), is_of_input))
         reached = max(reached, offset)
-    position = max(commits[-1].offset if commits else start, expired)
+    committed = _committed(commits, reads, partition.log.next_offset) if commits else start
+    if commits and committed > commits[-1].offset:
+        standing.set_back.append(partition.key)
+    position = max(committed, expired)
     if position > partition.log.next_offset:
         standing.beyond_end.append(partition.key)
     waiting = [batch for batch in batches[bisect_right(ends, position) :] if _arrival_us(batch) <= now_us]
@@ -130,6 +160,14 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     delivered = max((read.offsets[-1] for read in reads if read.offsets), default=-1)
     standing.is_delivered &= delivered >= waiting[-1].offset
     standing.is_looping |= _is_looping([read for read in reads if read.answer.time_us >= faults_end_us], position)
+
+
+def _committed(commits: list[Commit], reads: list[Read], end_offset: int) -> int:
+    """Return how far the group has come. A late commit undoes no work, unless a consumer goes back to its offset."""
+    last = commits[-1]
+    highest = max([last.offset, *(commit.offset for commit in commits if commit.offset <= end_offset)])
+    has_gone_back = any(read.answer.index > last.event.index and read.from_offset < highest for read in reads)
+    return last.offset if has_gone_back else highest
 
 
 def _arrival_us(batch: Batch) -> int:

@@ -170,7 +170,9 @@ class Pipeline:
             copies = sorted(filter(None, self._outputs[names[0]]), key=lambda record: record.send.number)
             words = blame.repeated(self._reader, self._inputs[names[0]][0], copies[:2], topic)
             events = [index for record in copies[:2] for index in record.send.events]
-            yield Finding(REPEATED, self._damage("processed", " twice", names, words, *events), [*self._sources, topic])
+            most = max(len(self._outputs[name]) - len(self._inputs[name]) + 1 for name in names)
+            how = " twice" if most == 2 else f" up to {most:,} times"
+            yield Finding(REPEATED, self._damage("processed", how, names, words, *events), [*self._sources, topic])
 
     def reordered(self) -> Iterator[Finding]:
         """Yield the reordered inputs. One copy of each output must be in order, as a restart may repeat them."""

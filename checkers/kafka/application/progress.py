@@ -4,6 +4,9 @@
 group has committed 9 of 100 records. If that lasts for the time limit, the run is INVALID. If the run ends earlier, it
 is UNKNOWN. A test that reads a few records after the fault and then ends is VALID, with a note.
 
+*ConsumerProgress.* A group owes progress on the inputs of `--pipeline` and `--feed`, and on the topics that it commits.
+Its other topics, such as a changelog that it has paused, get a note. If it has committed nothing, all its topics count.
+
 *ConsumerProgress*, *ProducerProgress.* The time limit counts from the end of the last fault, and starts again with each
 progress. It is the sum of the longest session, rebalance, produce and transaction timeouts that the clients sent, the
 brokers' session and lag timeouts, and 10 s; after a power loss, 60 s more. `--recover-within` replaces it. Only an
@@ -16,8 +19,9 @@ from statistics import median
 
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.groups import Standing, standing_of
+from fencepost.checkers.kafka.application.loops import LateOutput, Loop
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Window
-from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, PRODUCER_PROGRESS
+from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT_ENDS, PRODUCER_PROGRESS
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories.durations import rough_duration, seconds
@@ -70,6 +74,10 @@ class Progress:
     #: When the last fault began and when all had ended; 0 without faults.
     began_us: int = 0
     healed_us: int = 0
+    #: Records were written after the end of the input, and only their contents show whether they are copies.
+    has_late_output: bool = False
+    #: The records that are still being written again and again.
+    loops: list[Loop] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         windows = [one for one in self.reader.faults.values() if one.event.time_us <= self.now_us]
@@ -80,6 +88,7 @@ class Progress:
             self.standings.append(standing := standing_of(self.reader, group, self.now_us, self.healed_us))
             if standing.left:
                 self._check_group(standing)
+            self._note_exceptions(standing)
             self.gaps += [
                 f"group {group.name} committed an offset beyond the end of {key}, so its offsets do not show "
                 "its progress"
@@ -87,6 +96,20 @@ class Progress:
             ]
         for instance in range(len(self.reader.facts.hosts)):
             self._check_producers(instance)
+        if not self.stalls and (self.reader.facts.was_stopped or not self.has_ended):
+            self._check_loops()
+
+    def _check_loops(self) -> None:
+        output = LateOutput(self.reader, self.standings, self.healed_us, self.now_us)
+        self.has_late_output, self.loops = bool(output.batches), output.loops()
+        for loop in self.loops:
+            if loop.is_endless(self.limit_us, is_users_limit=self.reader.facts.recover_within_us is not None):
+                self.stalls.append((OUTPUT_ENDS, loop.damage))
+            else:
+                self.gaps.append(
+                    f"the application was still repeating its output to {loop.topic} when the run ended "
+                    f"({count(loop.copies, 'time')} so far); a shorter --recover-within decides earlier"
+                )
 
     @property
     def unread(self) -> list[str]:
@@ -107,6 +130,17 @@ class Progress:
 
     # --- consumers ----------------------------------------------------------------------------------------------------
 
+    def _note_exceptions(self, standing: Standing) -> None:
+        group = f"group {standing.group.name}"
+        if topics := ", ".join(dict.fromkeys(each.topic for each in standing.exempt)):
+            self.notes.append(
+                f"{group} never committed {topics}, so no progress was demanded there; name an input in --pipeline"
+            )
+        if standing.set_back:
+            self.notes.append(
+                f"a late commit of {group} set {', '.join(standing.set_back)} back, so a new consumer would repeat work"
+            )
+
     def _check_group(self, standing: Standing) -> None:
         facts, group = self.reader.facts, standing.group
         left = f"group {group.name} had {count(standing.left, 'record')} left"
@@ -115,7 +149,7 @@ class Progress:
         is_unseen = (
             not group.has_tried_to_commit
             and standing.is_delivered
-            and not (standing.is_looping or self._lacks_output(standing))
+            and not (standing.is_looping or self.lacks_output(standing))
         )
         since_us = self._stalled_since_us(standing)
         is_late = self.now_us - since_us >= self.limit_us
@@ -136,7 +170,7 @@ class Progress:
             wait = f"; use --until-caught-up, which waits for progress for {limit} (--recover-within)"
             self.gaps.append(f"{left} when the run ended{idle}{'' if facts.has_failed else wait}")
 
-    def _lacks_output(self, standing: Standing) -> bool:
+    def lacks_output(self, standing: Standing) -> bool:
         """Whether a pipeline has fewer outputs than inputs. That shows unfinished work where no commit does."""
         reader, topics = self.reader, {each.topic for each in standing.partitions}
         return reader.facts.expect == "each" and any(

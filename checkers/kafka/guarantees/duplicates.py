@@ -136,7 +136,7 @@ def _blame(surplus: _Surplus) -> tuple[Party, str, str]:
         )
     if one is other or (one.sequenced is not None and one.sequenced == other.sequenced):
         return Party.CLUSTER, "it appended one batch twice", ""
-    if one.life != other.life and is_restamped:
+    if one.life != other.life:
         return (
             Party.APPLICATION,
             f"instance {one.owner} was stopped, and wrote the same again after its restart",

@@ -8,7 +8,7 @@ from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.harness.application.deployment.course import Course, running_facts
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.wire.contents import current_logs
+from fencepost.harness.wire.contents import ContentSpec, batch_contents, current_logs
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.durations import rough_duration
@@ -58,6 +58,8 @@ class ProgressWatch:
         self._reader = ApplicationReader(header, SharedState(header, Policy(header)))
         self._events = self._inputs = self._active_us = 0
         self._done_us: int | None = None
+        #: The partition of each batch whose records the reader has not got. They are costly, and seldom needed.
+        self._unopened: dict[str, str] = {}
         self._status, self._next_s = Status(False, False, ""), 0.0
 
     def status(self, group: str | None = None) -> Status:
@@ -68,6 +70,9 @@ class ProgressWatch:
                 now_us, has_all_logs = execution.cluster.now_us, self._read(execution)
                 next_fault_us = self._next_fault_us(execution)
             progress = Progress(self._reader, now_us, has_ended=False)
+            if progress.has_late_output and self._unopened:
+                self._read_contents(now_us)
+                progress = Progress(self._reader, now_us, has_ended=False)
             self._status = self._assess(progress, group, has_all_logs, next_fault_us)
             # In virtual time, when it looks must not depend on the machine.
             real_s = (self._server.monotonic_s() - began_s) / _SHARE
@@ -81,6 +86,8 @@ class ProgressWatch:
         reader, events, cluster = self._reader, execution.recorder.events, execution.cluster
         for event in events[self._events :]:
             reader.feed(event)
+            if isinstance(event, AppProduce):
+                self._unopened[event.batch] = event.key
             if isinstance(event, AppProduce | AppFetch | AppAssignment) and reader.is_own(event):
                 self._active_us = event.time_us
         self._healed_us += [one.time_us for one in execution.inputs[self._inputs :] if one.kind == Kind.END_FAULTS]
@@ -90,6 +97,13 @@ class ProgressWatch:
         for node, partition, value in logs:
             reader.feed(Event(len(events), cluster.now_us, OBSERVE, "app-log", None, node, partition, value))
         return len(logs) == len(written)
+
+    def _read_contents(self, now_us: int) -> None:
+        """A batch never changes, so this needs no lock."""
+        execution, sent, self._unopened = self._server.execution, self._unopened, {}
+        spec, context = execution.wire_spec.contents or ContentSpec(), execution.context
+        for partition, value in batch_contents(spec, sent, context.batches, context.limits.decompressed_bytes):
+            self._reader.feed(Event(self._events, now_us, OBSERVE, "app-records", None, None, partition, value))
 
     def _next_fault_us(self, execution: WireExecution) -> int | None:
         """Return when the last hand-written fault that has not begun is due: 0 if it waits for a point."""
@@ -109,6 +123,8 @@ class ProgressWatch:
         words = (
             "waiting for the faults to end"
             if healed_us > now_us
+            else f"waiting for the copies in {progress.loops[0].topic} to end"
+            if progress.loops
             else f"group {behind[0].group.name} has {count(behind[0].left, 'record')} left; it may pause for {limit}"
             if behind
             else f"waiting for group {group} to join or to commit"
@@ -125,10 +141,14 @@ class ProgressWatch:
         quiet_us = now_us - max(self._active_us, healed_us)
         has_offsets = bool(standings) and all(one.partitions and one not in progress.unseen for one in standings)
         wanted_us = _SETTLED_US if has_offsets else self._quiet_for_us(progress)
+        # A topic that a group has not committed may be one for retries, whose first record is still to be processed.
+        if undecided := [one for one in standings if one.exempt]:
+            is_lacking = any(map(progress.lacks_output, undecided))
+            wanted_us = max(wanted_us, progress.limit_us if is_lacking else _QUIET_US)
         if next_fault_us is not None:
             wanted_us = max(wanted_us, _PATIENCE_US)
         is_done = self._done_us is not None and (
-            quiet_us >= wanted_us or (has_offsets and now_us - self._done_us >= _PATIENCE_US)
+            quiet_us >= wanted_us or (has_offsets and now_us - self._done_us >= max(wanted_us, _PATIENCE_US))
         )
         quiet = f"it counts as done after {rough_duration(wanted_us)} without a read or a write"
         is_working = healed_us <= now_us and not progress.gaps and not reader.facts.pipelines

@@ -155,3 +155,56 @@ def test_a_consumer_that_rejoins_has_no_partitions_yet() -> None:
 def test_each_fed_topic_must_be_read(fed: list[str], verdict: str) -> None:
     result = consumer().commit(6).check(pipelines=[], fed=fed, **SERVICE)
     assert (result.verdict, "never read other" in str(result.gaps)) == (verdict, verdict == "unknown")
+
+
+def with_changelog() -> Run:
+    run = Run().produce("ab", to="in-0").end_setup()
+    run.ask("app-join", "g", topics=["in", "log"], session_timeout_ms=6000, rebalance_timeout_ms=14_000)
+    return run.ask("app-assignment", "g", partitions=["in-0", "log-0"]).fetch().produce("xy", to="log-0")
+
+
+def repeating(records: list[str], pause_s: float, to: str = "dead-0", is_read: bool = True) -> Run:
+    run = consumer("ab").produce("ab").commit(2)
+    for record in records:
+        run.wait(pause_s).produce([record], to=to)
+    return run.fetch(of=to) if is_read else run
+
+
+STALL, LOOP = ["ConsumerProgress"], ["OutputEnds"]
+NO_PIPELINE: dict[str, Any] = {"pipelines": []}
+
+
+@pytest.mark.parametrize(
+    ("run", "facts", "rules", "words"),
+    [
+        (with_changelog().commit(2).wait(99), NO_PIPELINE, [], "never committed log"),
+        (with_changelog().commit(2).wait(99), {**NO_PIPELINE, "fed": ["log"]}, STALL, "of log-0"),
+        (with_changelog().commit(2).wait(99), {"pipelines": [["log", "out"]]}, STALL, "of log-0"),
+        (with_changelog().commit(2).commit(1, of="log-0").wait(99), NO_PIPELINE, STALL, "offset 1 of log-0"),
+        (with_changelog().wait(99), NO_PIPELINE, STALL, "4 records left"),
+        (consumer().commit(6).commit(2).wait(99), NO_PIPELINE, [], "set in-0 back"),
+        (consumer().commit(5).commit(2).wait(99), NO_PIPELINE, STALL, "offset 5 of in-0"),
+        (consumer().commit(6).commit(2).fetch(2).wait(99), NO_PIPELINE, STALL, "offset 2 of in-0"),
+        (
+            repeating(["a"] * 9, 4),
+            {},
+            LOOP,
+            "to dead does not end. After the input had ended, one record was written 9",
+        ),
+        (repeating(["a"] * 9, 4, "out-0", is_read=False), {}, LOOP, "keeps repeating its output"),
+        (repeating(list("stuvwxyz"), 5, "out-0"), {}, LOOP, "4 records with other ids"),
+        (repeating(["a"] * 2000, 0), {}, LOOP, "2,000 times"),
+        (repeating(["a"] * 9, 4).wait(13), {}, [], ""),
+        (repeating(["a"] * 9, 4), {"was_stopped": False}, [], ""),
+        (repeating(["heartbeat"] * 9, 4), {}, [], ""),
+        (repeating(["a"] * 9, 4, "snapshots-0", is_read=False), {}, [], ""),
+    ],
+)
+def test_what_counts_as_work(run: Run, facts: dict[str, Any], rules: list[str], words: str) -> None:
+    result = run.check(allow=["duplicates"], **SERVICE | facts)
+    assert (result.verdict, [one.rule for one in result.violations]) == ("invalid" if rules else "valid", rules)
+    assert words in " ".join([*result.notes, *(one.message for one in result.violations)])
+
+
+def test_a_run_that_ends_in_a_young_loop_is_unknown() -> None:
+    assert repeating(["a"] * 9, 1).check(allow=["duplicates"], **SERVICE).verdict == "unknown"

@@ -163,6 +163,7 @@ REPORTED = {
     "SameOutput",
     "ConsumerProgress",
     "ProducerProgress",
+    "OutputEnds",
     "VerifySucceeds",
     *(rule.name for rule in GUARANTEES),
 }

@@ -1,0 +1,135 @@
+"""Finds output that goes on after the input has ended.
+
+*OutputEnds.* Example: a service reads its own dead-letter topic, fails again, and writes each record back to it. The
+rule counts the copies of one input that are written after the last input was passed and the last fault has ended. It
+looks at the topics that the application reads itself, and at the outputs of `--expect each`. The run is INVALID if the
+copies still go on after the time limit for progress, after 30 s with 100 copies, or with 2,000 copies. The 30 s do
+not apply with `--recover-within`, so give that to a service that retries for long. A heartbeat is no copy.
+"""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from fencepost.checkers.kafka.application.groups import Standing
+from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
+from fencepost.checkers.kafka.guarantees.traffic import Send, Stored
+from fencepost.histories.durations import rough_duration
+from fencepost.histories.plurals import count
+
+#: Fewer copies are ordinary duplicates.
+_LEAST_COPIES = 4
+#: The limit for progress can be minutes, in which a loop would fill the memory.
+_MANY_COPIES, _MANY_COPIES_US, _MOST_COPIES = 100, 30_000_000, 2_000
+#: A loop has ended after a pause of so many times its longest, and at least of this time.
+_PAUSES, _LEAST_PAUSE_US = 3, 3_000_000
+
+
+@dataclass(frozen=True, slots=True)
+class Loop:
+    """A record that is still being written again and again.
+
+    first: its first copy after the end of the input.
+    copies: how many batches have had it since then, for each input with its id.
+    length_us: the time from the first of them to the last.
+    is_read: the application reads the topic too.
+    is_copy: False if the records only have in common that they belong to no input.
+    """
+
+    topic: str
+    first: Stored
+    copies: int
+    length_us: int
+    is_read: bool
+    is_copy: bool
+
+    def is_endless(self, limit_us: int, is_users_limit: bool) -> bool:
+        """Return whether it has gone on for too long. limit_us: the time limit for progress."""
+        if self.length_us >= limit_us or self.copies >= _MOST_COPIES:
+            return True
+        return not is_users_limit and self.copies >= _MANY_COPIES and self.length_us >= _MANY_COPIES_US
+
+    @property
+    def damage(self) -> Damage:
+        """The finding, if it is endless."""
+        send = self.first.send
+        written = (
+            f"one record was written {count(self.copies, 'time')}"
+            if self.is_copy
+            else f"{count(self.copies, 'record')} with other ids were written for each input"
+        )
+        return Damage(
+            f"The output to {self.topic} does not end. After the input had ended, {written} in "
+            f"{rough_duration(self.length_us)}, first at offset {self.first.offset} of {send.sent.key}",
+            Party.APPLICATION.blamed(
+                f"it reads {self.topic}, and writes to it again" if self.is_read else "it keeps repeating its output",
+                "Limit the attempts for a record; if they do end, give a longer --recover-within",
+            ),
+            send.answer or send.sent,
+            send.events,
+            send.sent.key,
+            records=[reference(send, self.first.place)],
+        )
+
+
+class LateOutput:
+    """What the application has written after the end of its input and of the faults, up to `now_us`.
+
+    batches: by topic, the first record of each. Topics with too few for a loop are left out.
+    """
+
+    def __init__(self, reader: ApplicationReader, standings: Sequence[Standing], healed_us: int, now_us: int) -> None:
+        self._reader, self._now_us, partitions = reader, now_us, reader.finish()
+        self._read = {each.topic for each in partitions if each.reads}
+        self._sinks = {topic for _, sinks in reader.facts.topics for topic in sinks if reader.facts.expect == "each"}
+        read_sends = (send for each in partitions if each.topic in self._read for send in each.sends)
+        self._inputs = [send for send in read_sends if send.owner is None and send.sent.time_us <= now_us]
+        passed_us = [step.time_us for one in standings for step in one.advances if step.is_of_input]
+        ends_us = [*passed_us, *(send.sent.time_us for send in self._inputs)]
+        # A commit at the application's exit does not undo what came before it.
+        since_us = max([healed_us, *(one for one in ends_us if one <= now_us)])
+        late: dict[str, list[Stored]] = {}
+        for partition in partitions:
+            if self._inputs and partition.log is not None and partition.topic in self._read | self._sinks:
+                late.setdefault(partition.topic, []).extend(
+                    Stored(offset, send, 0)
+                    for offset, _, send in partition.log.batches
+                    if send is not None and send.owner is not None and since_us < send.sent.time_us <= now_us
+                )
+        self.batches = {topic: firsts for topic, firsts in late.items() if len(firsts) >= _LEAST_COPIES}
+
+    def loops(self) -> list[Loop]:
+        """Return the loop with the most copies of each topic that has one."""
+        if not self.batches:
+            return []
+        inputs = Counter(name for send in self._inputs for name in self._ids(send))
+        by_topic = [self._loops_in(topic, inputs) for topic in self.batches]
+        return [max(loops, key=lambda loop: loop.copies) for loops in by_topic if loops]
+
+    def _loops_in(self, topic: str, inputs: Counter[str]) -> list[Loop]:
+        by_id: dict[str | None, dict[Send, Stored]] = {}
+        for offset, send, _ in sorted(self.batches[topic], key=lambda first: first.send.number):
+            for place, name in enumerate(self._ids(send)):
+                if name in inputs or topic in self._sinks:
+                    copies = by_id.setdefault(name if name in inputs else None, {})
+                    copies.setdefault(send, Stored(offset + place, send, place))
+        loops = []
+        for own_id, copies in by_id.items():
+            number = len(copies) // max(1, inputs.total() if own_id is None else inputs[own_id])
+            times_us = [send.sent.time_us for send in copies]
+            if number >= _LEAST_COPIES and self._goes_on(times_us):
+                first, length_us = next(iter(copies.values())), times_us[-1] - times_us[0]
+                loops.append(Loop(topic, first, number, length_us, topic in self._read, is_copy=own_id is not None))
+        return loops
+
+    def _goes_on(self, times_us: Sequence[int]) -> bool:
+        pause_us = max(after - before for before, after in pairwise(times_us))
+        return self._now_us - times_us[-1] <= max(_LEAST_PAUSE_US, _PAUSES * pause_us)
+
+    def _ids(self, send: Send) -> list[str]:
+        """A record without an id is known by its whole content."""
+        if (contents := self._reader.contents.get(send)) is None:
+            return []
+        return [name or record for name, record in zip(contents.ids or send.records, send.records, strict=True)]
