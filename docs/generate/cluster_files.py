@@ -8,6 +8,8 @@ _SECTIONS = {
     "Combining files": ("combined",),
     "Docker Compose": ("compose_services", "containers", "compose"),
     "Storage": ("storage",),
+    "ZooKeeper": ("ensemble",),
+    "Machines": ("machines", "scheduling", "addresses"),
     "StatefulSets": ("stateful_sets",),
     "Strimzi": ("strimzi",),
     "Confluent for Kubernetes": ("confluent_operator",),

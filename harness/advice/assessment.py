@@ -6,17 +6,20 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from fencepost.harness.advice.changes import Change
+from fencepost.harness.advice.deployment import Deployment
 from fencepost.harness.advice.improvements import Improvement, Search
 from fencepost.harness.advice.layout import layout_of
 from fencepost.harness.advice.obstacles import Circumstances, Obstacle, obstacles, with_obstacles
 from fencepost.harness.advice.outcome import DataLoss
 from fencepost.harness.advice.random_runs import check_run
 from fencepost.harness.advice.releases import Release
+from fencepost.harness.advice.reliance import with_facts
 from fencepost.harness.advice.rows import RANDOM, ROWS
-from fencepost.harness.advice.scenarios import scenarios
+from fencepost.harness.advice.scenarios import DISK, POWER, Scenario, machine_scenario, scenarios
 from fencepost.harness.advice.simulator import Case, Simulator, work
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import RowResult, Table, merged, verdict_of
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.workers import Workers
@@ -92,6 +95,7 @@ class Advice:
     interrupted: bool = False
     #: Why the workers were lost, if that interrupted it.
     lost: str | None = None
+    deployment: Deployment = field(default_factory=Deployment)
 
     @property
     def table(self) -> dict[str, RowResult]:
@@ -144,6 +148,7 @@ def advise(
     known: Circumstances | None = None,
 ) -> Advice:
     """Assess each group of topics. Every loss counts, even an expected one. Ctrl-C returns a partial result."""
+    known = known or Circumstances(release.version)
     subjects = [_strict(subject) for subject in subjects]
     cases = [_cases(subject, plan, is_weakest=place == 0) for place, subject in enumerate(subjects)]
     with Workers(work, plan.jobs, plan.make_pool) as workers:
@@ -154,9 +159,10 @@ def advise(
         ]
         unexplained = [name for name, row in ROWS.items() if row.threat and plan.explains_threats]
         for group, listed in zip(groups, cases, strict=True):
-            group.obstacles = obstacles(group.subject, known or Circumstances(release.version), group.table)
+            group.obstacles = obstacles(group.subject, known, group.table)
             search = Search(simulator, group.subject, release, listed, group.table)
-            group.table = with_obstacles(group.table, group.obstacles)
+            of_machines = simulator.table(group.subject, _machine_cases(group, known.deployment), "simulating failures")
+            group.table = with_obstacles(with_facts(group.table, known.deployment, of_machines), group.obstacles)
             if any(one.voids for one in group.obstacles):
                 continue
             repaired = group.subject.repaired
@@ -167,7 +173,9 @@ def advise(
                 if name in group.table and group.table[name].loss
             }
             unexplained = [name for name in unexplained if name not in group.settings_for]
-    advice = Advice(plan, release, groups, interrupted=simulator.interrupted, lost=simulator.lost)
+    advice = Advice(
+        plan, release, groups, interrupted=simulator.interrupted, lost=simulator.lost, deployment=known.deployment
+    )
     if plan.shrink_seconds and not advice.interrupted:
         try:
             advice.shrunk = _shrink(advice, shrinking)
@@ -199,6 +207,15 @@ def _cases(subject: Subject, plan: Plan, is_weakest: bool) -> dict[str, Sequence
         for name, listed in every.items()
         if listed and (is_weakest or name in plan.gated or name in key)
     }
+
+
+def _machine_cases(group: Assessment, deployment: Deployment) -> dict[str, list[Scenario]]:
+    """Each machine with several nodes loses its power, and its disk if they share it."""
+    layout, machines = layout_of(group.subject), deployment.machines
+    cases = {"power": [machine_scenario(layout, one, POWER) for one in machines]}
+    if deployment.is_false(FactName.DISKS):
+        cases["disk"] = [machine_scenario(layout, one, DISK) for one in machines if one.has_one_disk]
+    return {name: list(dict.fromkeys(listed)) for name, listed in cases.items() if listed}
 
 
 def _shrink(advice: Advice, shrinking: Callable[[Shrinker], None]) -> Shrunk | None:

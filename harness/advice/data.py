@@ -9,6 +9,7 @@ from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US, Da
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.table import RowResult, Table
 from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.cluster_files.facts import Fact
 
 _LOSSES = {
     DataLoss.KEPT: "kept",
@@ -39,6 +40,7 @@ def advice_data(advice: Advice, times: int) -> dict[str, Any]:
             "must_stay_writable": {name: table[name].writable for name in plan.must_stay_writable},
         },
         "threats": [_threat(advice, name, row) for name, row in table.items() if ROWS[name].threat],
+        "facts": [_fact(fact) for fact in advice.deployment.facts],
         "away": away.to_data(),
         "other_rules": advice.other_rules,
         "interrupted": advice.interrupted,
@@ -68,6 +70,17 @@ def rows_data(table: Table, times: int) -> list[dict[str, Any]]:
     ]
 
 
+def _fact(fact: Fact) -> dict[str, Any]:
+    return {
+        "name": fact.name.value,
+        "holds": fact.holds,
+        "assumed": fact.is_assumed,
+        "source": fact.source.value,
+        "origin": fact.origin or None,
+        "finding": fact.words,
+    }
+
+
 def _loss(row: RowResult, loss: DataLoss | None) -> str | None:
     if not loss and row.evidence.reasons:
         return "unknown"
@@ -86,6 +99,7 @@ def _group(group: Assessment, times: int) -> dict[str, Any]:
     subject = group.subject
     return {
         "topics": list(subject.topics),
+        "new_topics": subject.has_new_topics,
         "replicas": subject.replicas,
         "min_insync_replicas": subject.minimum,
         "topic_config": subject.spec.topic_config,

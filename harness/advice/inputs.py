@@ -1,9 +1,11 @@
 """Decide from the user's files what is assessed: the groups of topics, the internal topics and the circumstances."""
 
+from fencepost.harness.advice.deployment import Deployment
 from fencepost.harness.advice.obstacles import Circumstances
 from fencepost.harness.advice.releases import Release
-from fencepost.harness.advice.subjects import Subject, subjects, transaction_log
+from fencepost.harness.advice.subjects import NEW_TOPIC, Subject, subjects, transaction_log
 from fencepost.harness.cluster_files.description import Description, values_of
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.cluster_files.placement import WeakPartitions
 from fencepost.harness.cluster_files.topics import INTERNAL_TOPICS, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -14,7 +16,11 @@ from fencepost.model.configuration.cluster.unmodelled import is_unmodelled
 
 
 def subjects_of(
-    spec: RunSpec, description: Description, weak: tuple[WeakPartitions, ...], clients: list[GivenProperties]
+    spec: RunSpec,
+    description: Description,
+    weak: tuple[WeakPartitions, ...],
+    clients: list[GivenProperties],
+    deployment: Deployment,
 ) -> list[Subject]:
     """The groups of the user's topics, weakest first, then those of the internal topics that clients need.
 
@@ -22,7 +28,10 @@ def subjects_of(
     """
     internal = {topic.name: topic for topic in description.topics if topic.name in INTERNAL_TOPICS}
     offsets, transactions = internal.get(OFFSETS_TOPIC), internal.get(TRANSACTIONS_TOPIC)
-    found = subjects(spec, [topic for topic in description.topics if topic.name not in internal], weak, offsets)
+    topics = [topic for topic in description.topics if topic.name not in internal]
+    if deployment.is_false(FactName.NO_OTHER_TOPICS):
+        topics.append(NEW_TOPIC)
+    found = subjects(spec, topics, weak, offsets)
     if SHARE_TOPIC in internal:
         found += subjects(spec, [internal[SHARE_TOPIC]], weak, offsets)
     # The topic exists only once a client has asked for a transaction.

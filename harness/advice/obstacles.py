@@ -1,11 +1,13 @@
 """What is wrong before any failure, or cannot be simulated, and what that does to the rows of a table."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import reduce
 
 from fencepost.checkers.core.decision import Evidence
-from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US, FailureOutcome, unknown
-from fencepost.harness.advice.rows import ONE_NODE, RANDOM, ROWS
+from fencepost.harness.advice.deployment import Deployment
+from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US, FailureOutcome
+from fencepost.harness.advice.rows import LOSING_DISKS, ONE_NODE, RANDOM, ROWS
 from fencepost.harness.advice.subjects import Replicas, Subject
 from fencepost.harness.advice.table import RowResult, Table
 from fencepost.harness.text.words import joined
@@ -25,7 +27,7 @@ from fencepost.model.configuration.cluster.unmodelled import PLACEMENT_OF_TRANSA
 
 _ALL = frozenset(ROWS)
 _ROWS_OF = {
-    Reach.DISKS: frozenset(name for name in ROWS if "disk" in name or name in ("log-dir", RANDOM)),
+    Reach.DISKS: LOSING_DISKS,
     Reach.SURVIVAL: _ALL,
     Reach.EVERYTHING: _ALL,
 }
@@ -74,6 +76,7 @@ class Circumstances:
     has_consumers: bool = False
     partly_shown: tuple[str, ...] = ()
     is_minimum_unsure: bool = False
+    deployment: Deployment = field(default_factory=Deployment)
 
 
 def some(names: Sequence[str]) -> str:
@@ -224,24 +227,24 @@ def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iter
 
 def with_obstacles(table: Table, found: Sequence[Obstacle]) -> dict[str, RowResult]:
     """The table as the obstacles leave it."""
+    rows = dict(table)
+    for name in table:
+        blocking = [one for one in found if one.gap is not None and name in one.rows]
+        outcomes = table[name].outcomes
+        if any(one.voids for one in blocking):
+            outcomes = tuple(FailureOutcome(Evidence()) for _ in outcomes)
+        if name != RANDOM:
+            outcomes = tuple(reduce(_with_downtime, found, outcome) for outcome in outcomes)
+        rows[name] = RowResult(outcomes, (*table[name].caveats, *(one.gap for one in blocking if one.gap)))
+    return rows
 
-    def corrected(name: str, outcome: FailureOutcome) -> FailureOutcome:
-        for one in found:
-            if one.gap is not None and name in one.rows:
-                outcome = (
-                    unknown(one.gap)
-                    if one.voids
-                    else replace(outcome, evidence=Evidence.combined((outcome.evidence, Evidence(gaps=[one.gap]))))
-                )
-        for one in found if name != RANDOM else ():
-            outcome = replace(
-                outcome,
-                writes_us=_at_least(outcome.writes_us, one.writes_us),
-                groups_us=_at_least(outcome.groups_us, one.groups_us),
-            )
-        return outcome
 
-    return {name: RowResult(tuple(corrected(name, outcome) for outcome in row.outcomes)) for name, row in table.items()}
+def _with_downtime(outcome: FailureOutcome, obstacle: Obstacle) -> FailureOutcome:
+    return replace(
+        outcome,
+        writes_us=_at_least(outcome.writes_us, obstacle.writes_us),
+        groups_us=_at_least(outcome.groups_us, obstacle.groups_us),
+    )
 
 
 def _at_least(time_us: int | None, least_us: int | None) -> int | None:

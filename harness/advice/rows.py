@@ -73,3 +73,32 @@ ONE_FAILURE = ONE_NODE | {"rack"}
 MAINTENANCE = frozenset(
     ("crash-during-maintenance", "power-during-maintenance", "disk-during-maintenance", "full-restart")
 )
+
+
+#: The rows in which some machines lose their power, and those in which some lose a disk.
+LOSING_POWER = frozenset(
+    (
+        "power",
+        "controller",
+        "power-during-maintenance",
+        "rack",
+        "two-nodes-power",
+        "rack-during-maintenance",
+        "power-several-down",
+        "last-replica-power",
+        RANDOM,
+    )
+)
+LOSING_DISKS = frozenset(
+    (
+        "log-dir",
+        "disk",
+        "controller-disk",
+        "disk-during-maintenance",
+        "rack-disks",
+        "two-nodes-disk",
+        "rack-disks-maintenance",
+        "disk-several-down",
+        RANDOM,
+    )
+)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.cluster_files.machines import Machine
 from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
@@ -205,3 +206,16 @@ def _everywhere(layout: Layout) -> Iterator[Entry]:
         yield Entry(
             "last-replica-power", Scenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), False), True
         )
+
+
+def machine_scenario(layout: Layout, machine: Machine, kind: str) -> Scenario:
+    """The failure of a machine that has the leader, and as many other replicas as its brokers and their racks allow."""
+    racks = {site.rack for site in machine.sites if site.is_broker}
+    brokers = range(layout.brokers)
+    if None not in racks and all(site.count == 1 for site in machine.sites):
+        reachable = list(dict.fromkeys(layout.racks[: layout.brokers]))[: len(racks)]
+        positions = [one for one in brokers if layout.racks[one] in reachable][: machine.brokers]
+    else:
+        positions = list(brokers[: machine.brokers])
+    hits = _hits(dict.fromkeys((*layout.quorum[: machine.voters], *positions)), kind)
+    return Scenario(hits, layout.controllers[0])

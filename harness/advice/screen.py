@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessment import Advice
+from fencepost.harness.advice.fact_words import assumed_line
 from fencepost.harness.advice.obstacles import some
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US
 from fencepost.harness.advice.summary import Summary
@@ -86,6 +87,7 @@ def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = 
     page.add(_ACTIONS, [Line(line.text, summary.verdict, True) for line in page.wrapped(summary.headline)])
     page.add(_GATES, list(_gates(advice, page)))
     page.add(_TABLE, [*page.wrapped(f"{around.cluster}; {_topics(advice)}", most=3), *_table(advice, around, page)])
+    page.add(_TABLE, page.wrapped(assumed_line(advice.deployment), "assumed: ", 2))
     # An empty line and two lines at the end are always needed.
     left_out = 0
     for number, text in enumerate(summary.needed, 1):
@@ -192,6 +194,5 @@ def _name(name: str, row: RowResult) -> str:
 
 def _unknown(advice: Advice) -> str:
     """Say why rows are UNKNOWN, unless a needed change does."""
-    explained = {one.gap for group in advice.groups for one in group.obstacles}
-    reasons = [reason for row in advice.table.values() for reason in row.evidence.reasons if reason not in explained]
+    reasons = [gap for row in advice.table.values() for gap in row.evidence_of_runs.gaps]
     return f"UNKNOWN: {'; '.join(dict.fromkeys(reasons))}" if reasons else ""

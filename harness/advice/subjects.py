@@ -17,6 +17,8 @@ from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER
 from fencepost.model.configuration.shape import Shape
 
+#: Stands for the topics that get the brokers' defaults.
+NEW_TOPIC = Topic("")
 #: The kinds of weak partition that have too many replicas in one rack, worst first.
 _CROWDED = ("one-rack", "rack-below-min-isr")
 
@@ -45,6 +47,7 @@ class Subject:
     state, offsets_state: of the topics' partitions, and of the weakest one of __consumer_offsets.
     unmodelled: the settings of these topics, or of __consumer_offsets, that the model does not have.
     repaired: the subject with all replicas in sync, if some are not.
+    has_new_topics: it also stands for the topics that get the brokers' defaults.
     """
 
     spec: RunSpec
@@ -55,6 +58,7 @@ class Subject:
     offsets_state: Replicas | None = None
     unmodelled: tuple[str, ...] = ()
     repaired: "Subject | None" = None
+    has_new_topics: bool = True
 
     @property
     def replicas(self) -> int:
@@ -101,7 +105,7 @@ def subjects(
     groups: dict[tuple[object, ...], Subject] = {}
     names: dict[tuple[object, ...], dict[str, None]] = {}
     keys: dict[tuple[object, ...], tuple[object, ...]] = {}
-    for topic in topics or [Topic("")]:
+    for topic in topics or [NEW_TOPIC]:
         for state, kind in dict.fromkeys(
             (state, crowded.get((topic.name, number))) for number, state in cluster.states(topic)
         ):
@@ -111,7 +115,7 @@ def subjects(
                 keys[given] = _key(subject)
                 groups.setdefault(keys[given], subject)
             names.setdefault(keys[given], {})[topic.name] = None
-    return sorted((_named(subject, tuple(filter(None, names[key]))) for key, subject in groups.items()), key=_strength)
+    return sorted((_named(subject, tuple(names[key])) for key, subject in groups.items()), key=_strength)
 
 
 def transaction_log(
@@ -149,7 +153,7 @@ class _Cluster:
         return self._states(topic, topic.replicas or kafka.default_replication_factor, minimum)
 
     def _states(self, topic: Topic, factor: int, minimum: int) -> Iterator[tuple[int, Replicas]]:
-        placed = [partition for partition in topic.placement if partition.replicas]
+        placed = [partition for partition in topic.stages if partition.replicas]
         for one in placed:
             assigned = min(len(one.replicas), self._spec.shape.brokers)
             yield one.number, Replicas(assigned, max(1, min(len(one.isr), assigned)), minimum, one.leader is not None)
@@ -196,7 +200,12 @@ class _Cluster:
 
 
 def _named(subject: Subject, topics: tuple[str, ...]) -> Subject:
-    return replace(subject, topics=topics, repaired=subject.repaired and _named(subject.repaired, topics))
+    return replace(
+        subject,
+        topics=tuple(filter(None, topics)),
+        has_new_topics=NEW_TOPIC.name in topics,
+        repaired=subject.repaired and _named(subject.repaired, topics),
+    )
 
 
 def _in_one_rack(shape: Shape, kind: str | None, state: Replicas) -> tuple[str, ...]:

@@ -6,11 +6,13 @@ from dataclasses import dataclass
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessment import Advice, Assessment
 from fencepost.harness.advice.changes import FLUSH, PRICES
+from fencepost.harness.advice.fact_words import WORDING, fault_lines, faults, question_lines
 from fencepost.harness.advice.improvements import Improvement
 from fencepost.harness.advice.obstacles import some
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US
 from fencepost.harness.advice.rows import MAINTENANCE, ONE_FAILURE
 from fencepost.harness.advice.words import change_words, gains
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.text.words import joined
 from fencepost.model.configuration.cluster.precedence import ELR
 
@@ -47,13 +49,13 @@ class Summary:
     optional: tuple[str, ...]
 
 
-def summary_of(advice: Advice, without_effect: Sequence[str], ephemeral: Sequence[str]) -> Summary:
-    """without_effect: remarks on settings that have no effect. ephemeral: which logs are not on lasting storage."""
+def summary_of(advice: Advice, without_effect: Sequence[str]) -> Summary:
+    """without_effect: remarks on settings that have no effect."""
     found = [one for group in advice.groups for one in group.obstacles]
     needed = [
+        *fault_lines(advice.deployment),
         *without_effect,
         *(one.text for one in found if one.headline),
-        *(f"Use persistent storage: {line}" for line in ephemeral),
         *(one.text for one in found if not one.headline),
     ]
     changes: dict[str, Improvement] = {}
@@ -63,9 +65,10 @@ def summary_of(advice: Advice, without_effect: Sequence[str], ephemeral: Sequenc
                 changes.setdefault(_change(improvement, group), improvement)
     sentences = {f"{words}: {_effect(one)}": _is_needed(one, advice) for words, one in changes.items()}
     needed += [text for text, is_needed in sentences.items() if is_needed]
+    needed += question_lines(advice.deployment)
     optional = [text for text, is_needed in sentences.items() if not is_needed]
     risk = _risk(advice)
-    verdict, headline = _headline(advice, risk, bool(needed), bool(ephemeral))
+    verdict, headline = _headline(advice, risk, bool(needed))
     return Summary(risk, verdict, headline, tuple(dict.fromkeys(needed)), tuple(optional))
 
 
@@ -94,6 +97,7 @@ def _risk(advice: Advice) -> str:
     losing = {name for name, row in table.items() if row.loss}
     levels = (
         (BROKEN, any(one.headline for group in advice.groups for one in group.obstacles)),
+        (BROKEN, advice.deployment.is_false(FactName.ENSEMBLE)),
         (ONE, losing & ONE_FAILURE),
         (LAGGING, any(group.fewest_copies in (0, 1) and group.mildest() for group in advice.groups)),
         (DURING_MAINTENANCE, losing & MAINTENANCE),
@@ -103,15 +107,18 @@ def _risk(advice: Advice) -> str:
     return next((risk for risk, applies in levels if applies), NONE)
 
 
-def _headline(advice: Advice, risk: str, has_actions: bool, is_ephemeral: bool) -> tuple[str, str]:
+def _headline(advice: Advice, risk: str, has_actions: bool) -> tuple[str, str]:
     """Return the verdict, and one line of at most 80 characters."""
     table = advice.table
-    if risk == BROKEN:
+    wrong = faults(advice.deployment)
+    if advice.deployment.is_false(FactName.ENSEMBLE):
+        problem = WORDING[FactName.ENSEMBLE].problem
+    elif risk == BROKEN:
         problem = next(one.headline for group in advice.groups for one in group.obstacles if one.headline)
     elif risk in (ONE, LAGGING, DURING_MAINTENANCE):
         problem = _WORDS[risk]
-    elif is_ephemeral:
-        problem = "replacing the containers or pods loses their data"
+    elif wrong:
+        problem = WORDING[wrong[0].name].problem
     elif "broker" in table and (table["broker"].writes_us or 0) >= UNTIL_REPAIRED_US:
         problem = "writes stop for as long as one broker is down"
     elif risk == NOT_ASSESSED:

@@ -3,30 +3,8 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.checkers.core.decision import VALID, Evidence, decide
+from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, DataLoss, FailureOutcome
-
-#: Row -> the rows in which the same nodes lose their disks. Other rows that stop nodes have no such counterpart.
-_WITH_DISK_LOSS = {
-    "rolling-restart": ("disk", "controller-disk"),
-    "broker": ("disk",),
-    "power": ("disk",),
-    "controller": ("controller-disk",),
-    "rack": ("rack-disks",),
-    **dict.fromkeys(
-        (
-            "crash-during-maintenance",
-            "power-during-maintenance",
-            "disk-during-maintenance",
-            "two-nodes",
-            "two-nodes-power",
-        ),
-        ("two-nodes-disk",),
-    ),
-}
-#: These rows stop no node, or already include the loss of its disk.
-_AS_SIMULATED = ("isolation", "log-dir", "disk", "controller-disk", "rack-disks", "two-nodes-disk")
-EPHEMERAL = "a node on ephemeral storage can lose its disk when it stops, but these runs kept it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,10 +12,21 @@ class RowResult:
     """The runs of one row. Each property is the worst of all runs; None if no run measured it."""
 
     outcomes: tuple[FailureOutcome, ...]
+    #: Why the row cannot pass whatever its runs show: a fact that it lacks, or an obstacle.
+    caveats: tuple[str, ...] = ()
+
+    def with_caveat(self, caveat: str) -> "RowResult":
+        """The row with one more reason why it cannot pass."""
+        return replace(self, caveats=(*self.caveats, caveat))
 
     @property
     def evidence(self) -> Evidence:
-        """What the runs checked, with every gap. At most half of them may be set aside."""
+        """What the runs checked, with every gap and caveat."""
+        return Evidence.combined((self.evidence_of_runs, Evidence(gaps=list(self.caveats))))
+
+    @property
+    def evidence_of_runs(self) -> Evidence:
+        """What the runs checked, with their own gaps. At most half of them may be set aside."""
         evidence = Evidence.combined(outcome.evidence for outcome in self.outcomes)
         set_aside = [outcome for outcome in self.outcomes if outcome.is_set_aside]
         if 2 * len(set_aside) > len(self.outcomes):
@@ -111,32 +100,12 @@ def _longest(times_us: Iterable[int | None]) -> int | None:
 
 def merged(tables: Sequence[Table], names: Iterable[str]) -> dict[str, RowResult]:
     """The named rows with the runs of all tables."""
-    return {
-        name: RowResult(tuple(outcome for table in tables if name in table for outcome in table[name].outcomes))
-        for name in names
-        if any(name in table for table in tables)
-    }
-
-
-def on_ephemeral_storage(table: Table) -> dict[str, RowResult]:
-    """The table for nodes that can lose their disk at any stop: a row has a gap unless that loss is survived, too."""
-
-    def holds(name: str) -> bool:
-        if name in _AS_SIMULATED:
-            return True
-        return name in _WITH_DISK_LOSS and all(
-            other in table and table[other].verdict == VALID for other in _WITH_DISK_LOSS[name]
-        )
-
-    gap = Evidence(gaps=[EPHEMERAL])
-    return {
-        name: row
-        if holds(name)
-        else RowResult(
-            tuple(replace(outcome, evidence=Evidence.combined((outcome.evidence, gap))) for outcome in row.outcomes)
-        )
-        for name, row in table.items()
-    }
+    rows = {}
+    for name in names:
+        if parts := [table[name] for table in tables if name in table]:
+            outcomes = tuple(outcome for part in parts for outcome in part.outcomes)
+            rows[name] = RowResult(outcomes, tuple(caveat for part in parts for caveat in part.caveats))
+    return rows
 
 
 def verdict_of(table: Table, must_survive: Iterable[str], must_stay_writable: Iterable[str] = ()) -> str:

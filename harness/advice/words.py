@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessment import Advice, Assessment
 from fencepost.harness.advice.changes import PLACEMENT, PRICES, Change
+from fencepost.harness.advice.deployment import Deployment
+from fencepost.harness.advice.fact_words import WORDING, assumed_line, faults
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.improvements import COPY_LEFT, OFFSETS_KEPT, RECORDS_KEPT, Improvement
 from fencepost.harness.advice.layout import has_quorum_racks
@@ -13,7 +15,7 @@ from fencepost.harness.advice.obstacles import some
 from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.rows import RANDOM, ROWS
 from fencepost.harness.advice.subjects import Subject
-from fencepost.harness.advice.table import EPHEMERAL, RowResult, Table, verdict_of
+from fencepost.harness.advice.table import RowResult, Table, verdict_of
 from fencepost.harness.simulation.spec import config_of
 from fencepost.harness.text.words import joined
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -46,8 +48,8 @@ class Section:
 
 def group_sections(group: Assessment, times: int, advice: Advice) -> list[Section]:
     """Return a group's sections: mildest loss, changes and table. times: the factor by which times were shortened."""
-    topics = [Section(_topics(group.subject))] if group.subject.topics else []
-    changes = [] if advice.interrupted else _changes(group, times)
+    topics = [Section(_topics(group.subject))] if group.subject.topics or len(advice.groups) > 1 else []
+    changes = [] if advice.interrupted else _changes(group, times, advice.deployment)
     rows = [_cells(name, row, times) for name, row in group.table.items()]
     return [*topics, _summary(group), *changes, Section(rows=rows, lines=_legend(group.table, rows))]
 
@@ -56,6 +58,8 @@ def _topics(subject: Subject) -> str:
     own = [f"{name}={value}" for name, value in subject.spec.topic_config.items() if name != "min.insync.replicas"]
     racks = [f"partitions with {len(subject.racks)} replicas in one rack"] if subject.racks else []
     settings = [count(subject.replicas, "replica"), f"min.insync.replicas={subject.minimum}", *own, *racks]
+    if not subject.topics:
+        return f"New topics: {', '.join(settings)}"
     return f"{'Topic' if len(subject.topics) == 1 else 'Topics'} {some(subject.topics)}: {', '.join(settings)}"
 
 
@@ -88,10 +92,10 @@ def _summary(group: Assessment) -> Section:
     return Section("Can acknowledged records or committed offsets be lost?", answer[verdict], verdict, lines=lines)
 
 
-def _changes(group: Assessment, times: int) -> list[Section]:
+def _changes(group: Assessment, times: int, deployment: Deployment) -> list[Section]:
     lines, subject = [], group.subject.repaired or group.subject
-    if any(EPHEMERAL in row.evidence.gaps for row in group.table.values()):
-        lines.append(("first", "Use persistent storage. Any changes below assume it."))
+    for action in dict.fromkeys(WORDING[fact.name].action for fact in faults(deployment)):
+        lines.append(("first", f"{action}. Any changes below assume it."))
     if group.subject.repaired:
         lines.append(("first", "Bring all replicas back in sync. Any changes below assume that."))
     for number, improvement in enumerate(group.improvements, 1):
@@ -114,7 +118,8 @@ def _changes(group: Assessment, times: int) -> list[Section]:
 def change_words(change: Change, subject: Subject) -> str:
     """Describe a change: "min.insync.replicas=2 (is 1)". Mention a topic's own value that overrides the change."""
     if change.name == "default.replication.factor" and subject.topics:
-        return f"{change.value} replicas for {some(subject.topics)} (is {change.before})"
+        default = f"{change.name}={change.value} and " if subject.has_new_topics else ""
+        return f"{default}{change.value} replicas for {some(subject.topics)} (is {change.before})"
     if change.name == PLACEMENT:
         return "replicas spread over all racks"
     if change.name == ELR:
@@ -241,6 +246,8 @@ def assumptions(advice: Advice) -> list[str]:
             " as in a new cluster" if is_on and ELR not in spec.sources else ""
         )
     lines = [f"Kafka {release.name} ({source}){features}; its known flaws are listed, not simulated"]
+    if facts := assumed_line(advice.deployment):
+        lines.append(facts)
     if spec.mode == "migration":
         lines.append("the cluster is still on ZooKeeper; only random faults hit the migration (see --migration)")
     if not spec.producer_properties:

@@ -16,13 +16,14 @@ from fencepost.harness.cluster_files.compose import read_compose
 from fencepost.harness.cluster_files.confluent_helm import read_confluent_helm
 from fencepost.harness.cluster_files.confluent_operator import read_confluent_operator
 from fencepost.harness.cluster_files.described_configs import Section, read_described_configs
-from fencepost.harness.cluster_files.described_topics import read_described_topics
+from fencepost.harness.cluster_files.described_topics import read_described_topics, reassignment_facts
 from fencepost.harness.cluster_files.description import (
     ASSUMED,
     IDENTITY,
     RACK,
     Description,
     Node,
+    Platform,
     node_id_of,
     roles_of,
     values_of,
@@ -31,6 +32,7 @@ from fencepost.harness.cluster_files.description import (
 from fencepost.harness.cluster_files.forms import File, Form, recognize
 from fencepost.harness.cluster_files.helm import read_helm
 from fencepost.harness.cluster_files.msk import read_msk
+from fencepost.harness.cluster_files.positions import file_of
 from fencepost.harness.cluster_files.running import broker_properties, reported_topic_settings
 from fencepost.harness.cluster_files.stateful_sets import has_kafka, read_stateful_sets
 from fencepost.harness.cluster_files.storage import note_host_storage
@@ -79,9 +81,10 @@ def read_cluster_files(paths: Iterable[Path]) -> Description:
     Raises PropertyError, in one line, for a file of a form that is not read and for files of different clusters.
     """
     notes: list[str] = []
-    files = [file for path in paths for file in (_folder(path, notes) if path.is_dir() else [recognize(path)])]
+    given = [(path, _folder(path) if path.is_dir() else [recognize(path)]) for path in paths]
+    usable = _usable_forms([file for _, own in given for file in own])
+    files = [file for path, own in given for file in (_taken(path, own, usable, notes) if path.is_dir() else own)]
     files = [replace(file, form=Form.SERVER) if file.form is Form.SHARED else file for file in files]
-    usable = _usable_forms(files)
     for file in files:
         if file.form not in usable:
             is_clients = file.form in (Form.CLIENT, Form.SPRING)
@@ -93,10 +96,11 @@ def read_cluster_files(paths: Iterable[Path]) -> Description:
         if not description.nodes:
             raise file.refusal("it with --zookeeper-properties, or together with the brokers' files")
         description.zookeeper_properties = file.properties
+        description.has_zookeeper_file = True
     _add_described(by_form[Form.DESCRIBED], description)
     if description.topics and not description.nodes:
         _add_unknown_brokers(description)
-    if description.has_node_files and by_form[Form.SERVER]:
+    if description.platform is Platform.HOSTS:
         note_host_storage(description)
     return description
 
@@ -107,16 +111,22 @@ def _usable_forms(files: Sequence[File]) -> set[Form]:
     return {form for form in _OF_CLUSTERS if has_workload or form is not Form.KUBERNETES}
 
 
-def _folder(path: Path, notes: list[str]) -> list[File]:
-    """Return a folder's *.properties files of nodes, or else all its files that describe a cluster."""
+def _listed(path: Path) -> list[Path]:
     try:
-        listed = sorted(file for file in path.iterdir() if file.suffix.lower() in _SUFFIXES and file.is_file())
+        return sorted(file for file in path.iterdir() if file.suffix.lower() in _SUFFIXES and file.is_file())
     except OSError as error:
         raise PropertyError(f"{path}: cannot be read: {error.strerror or error}") from None
-    files = [recognize(file) for file in listed if file.suffix.lower() == ".properties"]
-    if not any(file.form is Form.SERVER for file in files):
-        files = [recognize(file) for file in listed]
-    usable = _usable_forms(files) - {Form.ZOOKEEPER}
+
+
+def _folder(path: Path) -> list[File]:
+    """Return a folder's *.properties files if one is a node's, or else all its files."""
+    files = [recognize(file) for file in _listed(path) if file.suffix.lower() == ".properties"]
+    return files if any(file.form is Form.SERVER for file in files) else [recognize(file) for file in _listed(path)]
+
+
+def _taken(path: Path, files: list[File], usable: set[Form], notes: list[str]) -> list[File]:
+    """Return the files of a folder that describe the cluster."""
+    usable = usable - {Form.ZOOKEEPER}
     if not any(file.form is Form.TERRAFORM and "msk" in file.text for file in files):
         usable.remove(Form.TERRAFORM)
     taken = [file for file in files if file.form in usable and not is_left_out(file.path)]
@@ -124,7 +134,7 @@ def _folder(path: Path, notes: list[str]) -> list[File]:
         raise PropertyError(
             f"{path}: this folder has no file *.properties of a broker, and no other file that describes a cluster"
         )
-    skipped = [file for file in listed if file not in {one.path for one in taken}]
+    skipped = [file for file in _listed(path) if file not in {one.path for one in taken}]
     if skipped:
         notes.append(f"{path}: not read: {', '.join(file.name for file in skipped)}")
     return taken
@@ -165,13 +175,18 @@ def _declared(by_form: dict[Form, list[File]]) -> Description:
         # The environment is that of every node and wins over its file, as in the images.
         description = Description(
             has_node_files=True,
+            platform=Platform.HOSTS,
             nodes=[
                 (str(file.path), filled_in([*file.properties, *kafka_properties(shared)], shared))
                 for file in by_form[Form.SERVER]
             ],
         )
+    elif environments:
+        description = Description(
+            [_container(*one) for one in environments], has_node_files=True, platform=Platform.ENVIRONMENT
+        )
     else:
-        description = Description([_container(*one) for one in environments], has_node_files=bool(environments))
+        description = Description()
     description.topics += [topic for one in operated.values() for topic in one.topics]
     return description
 
@@ -201,6 +216,7 @@ def _add_described(files: Sequence[File], description: Description) -> None:
     sections: list[Section] = []
     for file in files:
         described = read_described_topics(file.text, str(file.path), description.notes)
+        description.facts += reassignment_facts(file.text, str(file.path))
         own = read_described_configs(file.text, str(file.path))
         if not described and not own:
             raise PropertyError(
@@ -272,9 +288,10 @@ def _overridden(properties: list[Property], sections: Sequence[Section]) -> list
 
 def _add_reported_brokers(sections: Sequence[Section], description: Description) -> None:
     """Add a node for each broker that kafka-configs described."""
+    description.platform = Platform.HOSTS
     common = [setting for section in sections if not section.name for setting in section.settings]
     names = list(dict.fromkeys(section.name for section in sections if section.name)) or [""]
-    source = sections[0].origin.partition(" line ")[0]
+    source = file_of(sections[0].origin)
     for name in names:
         own = [section for section in sections if section.name == name and name]
         properties = broker_properties([*common, *(setting for section in own for setting in section.settings)])
@@ -297,7 +314,7 @@ def _add_reported_brokers(sections: Sequence[Section], description: Description)
 def _add_unknown_brokers(description: Description) -> None:
     """Add brokers if only topics are known. A setting that the offsets topic shares with all topics is the brokers'."""
     topics = description.topics
-    source = topics[0].origin.partition(" line ")[0]
+    source = file_of(topics[0].origin)
     shared = set.intersection(*(set(topic.modelled.items()) for topic in topics))
     has_offsets = any(topic.name == OFFSETS_TOPIC for topic in topics)
     properties = [Property(TOPIC_PROPERTIES[name], value, source) for name, value in sorted(shared) if has_offsets]

@@ -13,7 +13,6 @@ from typing import Any
 from fencepost.harness.cluster_files.compose_services import read_services
 from fencepost.harness.cluster_files.containers import (
     Service,
-    count_ensemble,
     hosts_of,
     is_node,
     is_zookeeper,
@@ -24,10 +23,12 @@ from fencepost.harness.cluster_files.containers import (
 from fencepost.harness.cluster_files.created_topics import created_topics
 from fencepost.harness.cluster_files.description import (
     Description,
+    Platform,
     roles_of,
     values_of,
     with_plain_listeners,
 )
+from fencepost.harness.cluster_files.ensemble import CONFIGURATION_FILE, ZooKeeper, read_ensemble
 from fencepost.harness.cluster_files.interpolation import interpolated
 from fencepost.model.configuration.environment import unquoted
 from fencepost.model.configuration.properties_file import Property, PropertyError, read_properties_file
@@ -44,7 +45,7 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
 
     Raises PropertyError if no service is a broker, or if a setting that matters is not in the files.
     """
-    source, description = str(files[0][0]), Description(is_whole=True)
+    source, description = str(files[0][0]), Description(is_whole=True, platform=Platform.COMPOSE)
     notes = description.notes
     services = [service for service in read_services(files, given) if service.replicas]
     candidates = [service for service in services if is_node(service)]
@@ -76,6 +77,7 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
                 "same node.id; give each node its own service"
             )
         note_storage(service, properties, bool(_mounted_file(service)), description)
+        description.sites.append(service.site_of_node(properties))
         if service.replicas > 1:
             properties = [item for item in properties if item.name != "broker.id"]
         description.nodes += [
@@ -83,7 +85,7 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
             for _ in range(service.replicas)
         ]
     if not values_of(members[0][1]).get("process.roles"):
-        count_ensemble(ensemble, members[0][1], description)
+        read_ensemble([_zookeeper(service) for service in ensemble], members[0][1], description)
     description.release = oldest_release(service for service, _ in members)
     description.topics = [topic for service in services for topic in created_topics(service)]
     return description
@@ -115,6 +117,14 @@ def _mounted_file(service: Service) -> list[Property]:
         if is_file or (target in _CONFIG_FOLDERS and (path / "server.properties").is_file()):
             return read_properties_file(path if is_file else path / "server.properties")
     return []
+
+
+def _zookeeper(service: Service) -> ZooKeeper:
+    paths = [path for target, path in service.mounts.items() if CONFIGURATION_FILE.fullmatch(target)]
+    paths += [path / "zoo.cfg" for target, path in service.mounts.items() if target.endswith("/conf")]
+    if paths and paths[0].is_file():
+        return ZooKeeper(service, read_properties_file(paths[0]))
+    return ZooKeeper(service, has_hidden_settings=bool(paths or service.missing_files))
 
 
 def _largest_cluster(members: list[_Member], source: str, notes: list[str]) -> list[_Member]:

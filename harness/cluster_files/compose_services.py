@@ -9,13 +9,16 @@ command runs `kafka-server-start` itself.
 
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from fencepost.harness.cluster_files.containers import Service
 from fencepost.harness.cluster_files.images import image_of
 from fencepost.harness.cluster_files.interpolation import UNSET, interpolated
-from fencepost.harness.cluster_files.storage import TMPFS, is_in_memory
+from fencepost.harness.cluster_files.machines import Disk, Site
+from fencepost.harness.cluster_files.scheduling import in_swarm
+from fencepost.harness.cluster_files.storage import TMPFS, place_on_host
 from fencepost.harness.cluster_files.yaml_tree import (
     Text,
     at,
@@ -49,9 +52,17 @@ def read_services(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) 
         for name, service in _services(path, document, values, 0).items():
             merged[name] = _merged(merged.get(name, {}), service)
     declared = {name: one for _, document in files for name, one in mapping_at(document, "volumes").items()}
-    return [
-        _service(name, service, values, _volumes(service, merged, declared, values)) for name, service in merged.items()
-    ]
+    networks = [one for _, document in files for one in mapping_at(document, "networks").values()]
+    is_swarm = any(at(one, "driver") == "overlay" for one in networks) or any(
+        at(service, "deploy", "placement") for service in merged.values()
+    )
+    services = []
+    for name, own in merged.items():
+        service = _service(name, own, values, _volumes(own, merged, declared, values))
+        site = replace(service.site, disk=_disk(own, declared, values))
+        site = in_swarm(site, at(own, "deploy", "placement")) if is_swarm else site.on_machine("the Docker host")
+        services.append(replace(service, site=site))
+    return services
 
 
 def _dotenv(path: Path) -> list[Property]:
@@ -144,17 +155,20 @@ def _service(name: Text, service: Any, values: Mapping[str, str], volumes: dict[
         if scale is None
         else count_at({"replicas": Text(interpolated(scale, values), scale.source, scale.line)}, "replicas")
     )
+    replicas = 1 if replicas is None else replicas
     return Service(
-        str(name),
-        name.origin,
-        image_of(UNSET.sub("", interpolated(text_at(service, "image") or "", values))),
-        variables,
-        interpolated(" ".join(words), values),
-        volumes,
-        1 if replicas is None else replicas,
-        _mounts(service, values),
-        missing,
-        bool(list_at(service, "profiles")),
+        name=str(name),
+        origin=name.origin,
+        image=image_of(UNSET.sub("", interpolated(text_at(service, "image") or "", values))),
+        variables=variables,
+        command=interpolated(" ".join(words), values),
+        volumes=volumes,
+        replicas=replicas,
+        site=Site(str(name), name.origin, replicas),
+        keeps_host_name="hostname" in service or at(service, "network_mode") == "host",
+        mounts=_mounts(service, values),
+        missing_files=missing,
+        has_profile=bool(list_at(service, "profiles")),
     )
 
 
@@ -178,14 +192,40 @@ def _volumes(
     ]
     volumes: dict[str, str | None] = {}
     for volume in (one for owner in (*others, service) for one in list_at(owner, "volumes")):
-        host, target = (interpolated(text_at(volume, key) or "", values) for key in ("source", "target"))
-        if isinstance(volume, Text):
-            match = re.fullmatch(r"(?:(.+?):)?(/[^:]*)(?::[\w,]+)?", interpolated(volume, values).strip())
-            host, target = (match[1] or "", match[2]) if match else ("", "")
+        host, target = _ends(volume, values)
         kinds = (text_at(volume, "type"), text_at(declared, host, "driver_opts", "type"))
         if target and not _IS_A_FILE.search(target):
-            is_tmpfs = "tmpfs" in kinds or is_in_memory(host or "/")
-            volumes[target] = TMPFS if is_tmpfs else None if host else "on a volume without a name"
+            device = text_at(declared, host, "driver_opts", "device")
+            place = (
+                place_on_host(interpolated(device, values) if device else host)
+                if host
+                else "on a volume without a name"
+            )
+            volumes[target] = TMPFS if "tmpfs" in kinds else place
     return volumes | {
         interpolated(entry, values).partition(":")[0]: TMPFS for entry in service["tmpfs"] if isinstance(entry, Text)
     }
+
+
+def _ends(volume: Any, values: Mapping[str, str]) -> tuple[str, str]:
+    """The name of a volume or its path on the host, and its path in the container. Each may be empty."""
+    values = {"PWD": ".", "HOME": "~", **values}
+    if isinstance(volume, Text):
+        match = re.fullmatch(r"(?:(.+?):)?(/[^:]*)(?::[\w,]+)?", interpolated(volume, values).strip())
+        return (match[1] or "", match[2]) if match else ("", "")
+    host, target = (interpolated(text_at(volume, key) or "", values) for key in ("source", "target"))
+    return host, target
+
+
+def _disk(service: Any, declared: Mapping[Text, Any], values: Mapping[str, str]) -> Disk:
+    """An absolute path, or a volume with options of its own, may be on another disk than the rest."""
+    ends = [_ends(volume, values) for volume in service["volumes"]]
+    hosts = [host for host, target in ends if not _IS_A_FILE.search(target)]
+    if any(at(declared, host, "driver_opts", "type") in ("nfs", "nfs4", "cifs") for host in hosts):
+        return Disk.SHARED
+    for host in hosts:
+        options = mapping_at(declared, host)
+        has_options = options.keys() & {"driver_opts", "external"} or at(options, "driver") not in (None, "local")
+        if has_options or host.startswith(("/", "\0")):
+            return Disk.LOCAL
+    return Disk.MAIN

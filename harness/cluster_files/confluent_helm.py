@@ -6,11 +6,17 @@ Later files win.
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import reduce
 from typing import Any
 
-from fencepost.harness.cluster_files.description import Description, counted_nodes, yaml_properties
+from fencepost.harness.cluster_files.description import Description, Platform, counted_nodes, yaml_properties
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.cluster_files.images import image_of
+from fencepost.harness.cluster_files.kubernetes import origin_at
+from fencepost.harness.cluster_files.machines import Disk, Site
+from fencepost.harness.cluster_files.scheduling import in_kubernetes
+from fencepost.harness.cluster_files.storage import chart_storage, moved_folders
 from fencepost.harness.cluster_files.yaml_tree import at, count_at, flag_at, mapping_at, overlaid, text_at
 from fencepost.model.configuration.checked import NoEffect
 from fencepost.model.configuration.environment import kafka_properties
@@ -51,6 +57,7 @@ def read_confluent_helm(documents: Sequence[Any], source: str) -> Description:
         )
     description = Description(
         is_whole=True,
+        platform=Platform.KUBERNETES,
         notes=[f"{source}: read as values of Confluent's cp-helm-charts, with their defaults for the rest"],
     )
     description.release = image_of(f"cp-kafka:{text_at(kafka, 'imageTag') or _DEFAULT_TAG}").release
@@ -63,12 +70,13 @@ def read_confluent_helm(documents: Sequence[Any], source: str) -> Description:
     disks = count_at(kafka, "persistence", "disksPerBroker", low=1) or 1
     if disks > 1:
         settings.append(Property("log.dirs", ",".join(f"/opt/kafka/data-{one}/logs" for one in range(disks)), source))
-    if flag_at(kafka, "persistence", "enabled") is False:
-        description.note_ephemeral(source, "the brokers", "on emptyDir")
+    volumes = dict.fromkeys(f"/opt/kafka/data-{one}" for one in range(disks))
+    description.facts += [fact.about(_KAFKA) for fact in moved_folders(settings, volumes)]
     connect = _read_ensemble(
         overlaid(mapping_at(kafka, _ZOOKEEPER), mapping_at(values, _ZOOKEEPER)), source, description
     )
     brokers = count_at(kafka, "brokers", low=1) or _DEFAULT_NODES
+    _add_site(Site(_KAFKA, origin_at(kafka, source), brokers, is_broker=True), kafka, description)
     description.nodes = counted_nodes(source, [(number, "", settings) for number in range(brokers)], connect)
     description.notes += [
         NoEffect(f"{key.origin}: this chart ignores {key} here; use {_KAFKA}.brokers and {_KAFKA}.{_OVERRIDES}")
@@ -89,6 +97,20 @@ def _read_ensemble(zookeeper: Any, source: str, description: Description) -> str
         _DEFAULT_TICK,
         *yaml_properties({key: value for key, value in zookeeper.items() if key in zookeeper_fields()}),
     ]
-    if flag_at(zookeeper, "persistence", "enabled") is False:
-        description.note_ephemeral(source, "the ZooKeeper servers", "on emptyDir")
+    _add_site(
+        Site(_ZOOKEEPER, origin_at(zookeeper, source), description.zookeepers, is_voter=True), zookeeper, description
+    )
+    description.note_managed("the chart", FactName.ENSEMBLE)
     return "zookeeper:2181"
+
+
+def _add_site(site: Site, values: Any, description: Description) -> None:
+    storage = chart_storage(FactName.STORAGE if site.is_broker else FactName.ZOOKEEPER_STORAGE, values)
+    description.facts.append(storage.about(site.name))
+    site = replace(
+        site,
+        labels={"app": site.name, "release": None},
+        disk=Disk.CLAIMED if storage.holds else Disk.LOCAL,
+        remedy="add a required podAntiAffinity to affinity",
+    )
+    description.sites.append(in_kubernetes(site, {key: at(values, key) for key in ("affinity", "nodeSelector")}))

@@ -14,16 +14,21 @@ from fencepost.harness.cluster_files.description import (
     MOST_PARTITIONS,
     RACK,
     Description,
+    Platform,
     counted_nodes,
     spread_over_zones,
     topic_settings,
     values_of,
     yaml_properties,
 )
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.cluster_files.images import CONFLUENT, image_of
 from fencepost.harness.cluster_files.kubernetes import kind_of, name_of, origin_of, resources
+from fencepost.harness.cluster_files.machines import Disk, Site
+from fencepost.harness.cluster_files.scheduling import in_kubernetes, labels_at, one_per_machine
+from fencepost.harness.cluster_files.storage import moved_folders
 from fencepost.harness.cluster_files.topics import Topic
-from fencepost.harness.cluster_files.yaml_tree import Text, at, count_at, list_at, mapping_at, text_at
+from fencepost.harness.cluster_files.yaml_tree import Text, at, count_at, flag_at, list_at, mapping_at, text_at
 from fencepost.model.configuration.checked import NoEffect
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,
@@ -92,13 +97,19 @@ def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Desc
     members = [(number, "broker" if is_kraft else "", settings) for number in range(brokers)]
     connect = text_at(needs, "zookeeper", "endpoint") or "zookeeper:2181"
     absent = _THREE if is_kraft and controller is None else 0
+    description.platform = Platform.KUBERNETES
+    _add_site(kafka, settings, description)
     if absent:
+        description.note_absent("the controllers", origin_of(kafka))
         description.notes.append(f"{origin_of(kafka)}: its KRaftController is not here; {absent} nodes are assumed")
     elif is_kraft:
         own = [item for item in defaults if item.name == REPLICATION]
         own += _overrides(controller, description)
+        _add_site(controller, own, description)
         members += [(_FIRST_CONTROLLER_ID + number, "controller", own) for number in range(_replicas(controller))]
     elif zookeeper is not None:
+        _add_site(zookeeper, [], description)
+        description.note_managed("the operator", FactName.ENSEMBLE)
         description.zookeepers = _replicas(zookeeper)
         description.zookeeper_properties = [
             item
@@ -112,6 +123,26 @@ def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Desc
         f"Kafka's default for {MIN_ISR} are assumed"
     )
     _read_racks(kafka, settings, description)
+
+
+def _add_site(resource: Any, settings: Sequence[Property], description: Description) -> None:
+    """The operator always claims a volume for each pod."""
+    kind, name, pod = kind_of(resource), name_of(resource), at(resource, "spec", "podTemplate")
+    description.note_managed("the operator", FactName.ZOOKEEPER_STORAGE if kind == "zookeeper" else FactName.STORAGE)
+    description.facts += [fact.about(name) for fact in moved_folders(settings, {"/mnt/data/data0": None})]
+    site = Site(
+        name,
+        origin_of(resource),
+        _replicas(resource),
+        is_broker=kind == "kafka",
+        is_voter=kind != "kafka",
+        labels={"app": name, "type": kind, "platform.confluent.io/type": kind, **labels_at(pod, "labels")},
+        disk=Disk.CLAIMED,
+        remedy="set oneReplicaPerNode: true",
+    )
+    if flag_at(resource, "spec", "oneReplicaPerNode"):
+        site = one_per_machine(site, resource["spec"]["oneReplicaPerNode"].origin)
+    description.sites.append(in_kubernetes(site, pod, text_at(resource, "metadata", "namespace")))
 
 
 def _overrides(resource: Any, description: Description) -> list[Property]:

@@ -12,7 +12,7 @@ Confluent's images derive `listeners` from `KAFKA_ADVERTISED_LISTENERS`.
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from fencepost.harness.cluster_files.description import (
@@ -20,17 +20,27 @@ from fencepost.harness.cluster_files.description import (
     RACK,
     Description,
     node_id_of,
+    roles_of,
     values_of,
 )
+from fencepost.harness.cluster_files.facts import Fact, FactName
 from fencepost.harness.cluster_files.images import APACHE, CONFLUENT, Image
 from fencepost.harness.cluster_files.interpolation import UNSET
+from fencepost.harness.cluster_files.machines import Site
+from fencepost.harness.cluster_files.positions import file_of
 from fencepost.harness.cluster_files.storage import (
+    COMPUTED,
+    DIRECTORY_SETTINGS,
+    Unsure,
     Volumes,
+    default_directory,
     deleted_place,
     log_directories,
+    storage_fact,
+    uses_default_directory,
     volatile_place,
+    with_computed_parts,
     with_image_volumes,
-    zookeeper_directories,
 )
 from fencepost.model.configuration.checked import NoEffect
 from fencepost.model.configuration.environment import (
@@ -54,13 +64,14 @@ _IS_A_TOOL = re.compile(
 _APPLIES_VARIABLES = re.compile(r"docker/(?:run|configure|launch)|KafkaDockerWrapper|\bd?ub (?:template|render)")
 _STARTS_ZOOKEEPER = re.compile(r"zookeeper-server-start|zkServer\.sh|start-zookeeper")
 _OF_THE_QUORUM = {"controller.quorum.voters", "controller.quorum.bootstrap.servers"}
-_ZOOKEEPER_VARIABLES = {"TICK_TIME": "tickTime", "INIT_LIMIT": "initLimit", "SYNC_LIMIT": "syncLimit"}
 
 
 @dataclass(frozen=True, slots=True)
 class Service:
     """A container and its number of `replicas`. command: with its entry point.
 
+    site: where its replicas run, without their roles.
+    keeps_host_name: a container that replaces it has the same host name.
     Only Compose has the rest. mounts: path in the container -> path on the host.
     missing_files: (where it is named, its path) of each env_file that is not there.
     """
@@ -72,9 +83,26 @@ class Service:
     command: str
     volumes: Volumes
     replicas: int
+    site: Site
+    keeps_host_name: bool
     mounts: dict[str, Path] = field(default_factory=dict)
     missing_files: list[tuple[str, Path]] = field(default_factory=list)
     has_profile: bool = False
+
+    def storage(self, name: FactName, directories: Sequence[str]) -> Fact:
+        """Whether these folders outlive the container."""
+        place = volatile_place(directories, with_image_volumes(self.image, self.volumes))
+        remedy = "mount a lasting volume there"
+        if isinstance(place, Unsure):
+            remedy = f"put {'log.dirs' if name is FactName.STORAGE else 'dataDir and dataLogDir'} on a lasting volume"
+        if place is None and (place := deleted_place(directories, self.command)):
+            remedy = "take that out of the command"
+        return storage_fact(name, place, self.origin, remedy).about(self.name)
+
+    def site_of_node(self, properties: Sequence[Property]) -> Site:
+        """Its site, if it runs a broker or a controller with these properties."""
+        roles, rack = roles_of(properties), values_of(properties).get(RACK)
+        return replace(self.site, is_broker="broker" in roles, is_voter="controller" in roles, rack=rack)
 
 
 def is_zookeeper(service: Service) -> bool:
@@ -119,17 +147,14 @@ def oldest_release(services: Iterable[Service]) -> str | None:
 
 
 def note_storage(service: Service, properties: Sequence[Property], has_file: bool, description: Description) -> None:
-    """Record it if a node's logs do not outlive its container. has_file: a file replaces the image's settings."""
-    is_stated = bool(values_of(properties).keys() & {"log.dirs", "log.dir"})
-    is_unknown = service.image.maker is None and not (is_stated or has_file) and maker_of(service) == APACHE
-    directories = [] if is_unknown else log_directories(properties, None if has_file else maker_of(service))
-    _note_place(service, directories, description)
-
-
-def _note_place(service: Service, directories: Sequence[str], description: Description) -> None:
-    volumes = with_image_volumes(service.image, service.volumes)
-    if place := volatile_place(directories, volumes) or deleted_place(directories, service.command):
-        description.note_ephemeral(service.origin, service.name, place)
+    """Record whether a node's logs outlive its container. has_file: a file replaces the image's settings."""
+    maker = None if has_file else service.image.maker
+    default = default_directory(maker) if maker or has_file else COMPUTED
+    fact = service.storage(FactName.STORAGE, log_directories(properties, default))
+    if fact.holds and maker == WURSTMEISTER and uses_default_directory(properties) and not service.keeps_host_name:
+        place = "in a folder whose name changes with each new container"
+        fact = storage_fact(FactName.STORAGE, place, service.origin, "set KAFKA_LOG_DIRS").about(service.name)
+    description.facts.append(fact)
 
 
 def node_properties(
@@ -181,7 +206,7 @@ def maker_of(service: Service) -> str:
 
 
 def _note_image(service: Service, notes: list[str]) -> None:
-    source, maker = service.origin.partition(" line ")[0], maker_of(service)
+    source, maker = file_of(service.origin), maker_of(service)
     if service.image.maker is None:
         notes.append(
             f"{source}: the image {service.image.name or 'of the brokers'} is not known; it is assumed to "
@@ -218,6 +243,8 @@ def _with_values(properties: list[Property]) -> Iterator[Property]:
                 f"{item.origin}: {item.name} needs the variable {unset[1]}, which has no value; set it "
                 "in .env beside the Compose file, or in a file for --env-file"
             )
+        elif item.name in DIRECTORY_SETTINGS:
+            yield replace(item, value=with_computed_parts(item.value))
         elif item.name in IDENTITY - {"broker.id"}:
             yield Property(item.name, re.sub(r":\0\w+\0", ":1", item.value).replace("\0", ""), item.origin)
 
@@ -256,24 +283,3 @@ def _without_identity(
 def hosts_of(servers: str) -> set[str]:
     """The hosts of a list such as 1@a:9093,2@b:9093 or a:2181,b:2181/chroot."""
     return {entry.strip().rpartition("@")[2].partition(":")[0] for entry in servers.partition("/")[0].split(",")}
-
-
-def count_ensemble(ensemble: list[Service], broker: list[Property], description: Description) -> None:
-    """Count the servers of the brokers' ensemble: those that a server lists, or else the services."""
-    hosts = hosts_of(values_of(broker)["zookeeper.connect"])
-    named = [service for service in ensemble if service.name in hosts]
-    if not ensemble:
-        return
-    first = (named or ensemble)[0]
-    values = {re.sub("^ZOO(KEEPER)?_", "", item.name): item for item in first.variables if item.name.startswith("ZOO")}
-    listed = re.findall(r"[^\s;,]+:\d+:\d+[^\s;,]*", values["SERVERS"].value) if "SERVERS" in values else []
-    description.zookeepers = sum("observer" not in server for server in listed) or sum(
-        service.replicas for service in named or ensemble
-    )
-    description.zookeeper_properties = [
-        Property(name, values[variable].value, values[variable].origin)
-        for variable, name in _ZOOKEEPER_VARIABLES.items()
-        if variable in values and values[variable].value.isdigit()
-    ]
-    for service in named or ensemble:
-        _note_place(service, zookeeper_directories(service.image, service.variables), description)

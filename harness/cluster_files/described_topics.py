@@ -1,13 +1,15 @@
 """The output of `kafka-topics --describe`, from Kafka 0.8 to 4.x, also with its tabs turned into spaces.
 
 Save the output of `kafka-topics --describe`. If it shows only some of a topic's partitions, no `--must-survive` passes.
-The real replicas of `__consumer_offsets` override `offsets.topic.replication.factor`.
+The real replicas of `__consumer_offsets` override `offsets.topic.replication.factor`. A partition with
+`Removing Replicas` is assessed as it is, and as it will be.
 """
 
 import re
 from dataclasses import dataclass, field
 
 from fencepost.harness.cluster_files.description import topic_settings
+from fencepost.harness.cluster_files.facts import Fact, FactName, assumed, shown, without_source
 from fencepost.harness.cluster_files.topics import Partition, Topic, usual_replicas
 from fencepost.model.configuration.cluster.unmodelled import OBSERVERS
 from fencepost.model.configuration.properties_file import Property, PropertyError
@@ -48,8 +50,7 @@ def read_described_topics(text: str, source: str, notes: list[str]) -> list[Topi
     seen: dict[str, _Seen] = {}
     for number, line in _joined_lines(text):
         origin = f"{source} line {number}"
-        parts = _LABEL.split(line)
-        fields = {label.lower(): value.strip() for label, value in zip(parts[1::2], parts[2::2], strict=True)}
+        fields = _fields(line)
         if not fields.get("topic") or not fields.keys() & {"partition", "partitioncount"}:
             raise PropertyError(f"{origin}: this line is cut off; save the output of kafka-topics --describe again")
         topic = seen.setdefault(fields["topic"], _Seen(origin))
@@ -67,6 +68,30 @@ def read_described_topics(text: str, source: str, notes: list[str]) -> list[Topi
             "partitions and settings that are not shown are not checked"
         )
     return topics
+
+
+def reassignment_facts(text: str, source: str) -> list[Fact]:
+    """Whether the output shows every running reassignment. Call it after `read_described_topics` has checked it."""
+    name, factor = FactName.NO_REASSIGNMENT, None
+    for number, line in _joined_lines(text):
+        fields, origin = _fields(line), f"{source} line {number}"
+        if "partition" not in fields:
+            factor = fields.get("replicationfactor")
+            continue
+        # The tool takes the factor from the first partition, without the replicas that are being added.
+        has_more = factor is not None and factor.isdecimal() and len(_numbers(fields, "Replicas", origin)) > int(factor)
+        if "removing replicas" not in fields and ("adding replicas" in fields or has_more):
+            finding = f"{fields['topic']} seems to be moving, but Removing Replicas is missing"
+            return [without_source(name, finding, origin, "save the whole output of kafka-topics --describe")]
+        factor = None
+    if re.search(r"PartitionCount:\d", text):
+        return [assumed(name, "no replicas are moving; this old kafka-topics would not show it", source)]
+    return [shown(name, "kafka-topics shows no replicas that are being removed", source)] if is_described(text) else []
+
+
+def _fields(line: str) -> dict[str, str]:
+    parts = _LABEL.split(line)
+    return {label.lower(): value.strip() for label, value in zip(parts[1::2], parts[2::2], strict=True)}
 
 
 def _joined_lines(text: str) -> list[tuple[int, str]]:
@@ -97,17 +122,17 @@ def _numbers(fields: dict[str, str], label: str, origin: str, low: int = 0, high
 
 
 def _partition(fields: dict[str, str], origin: str) -> Partition:
-    """During a reassignment the replicas that are being added do not count before they are in sync."""
-    isr = _numbers(fields, "Isr", origin)
-    adding = _numbers(fields, "Adding Replicas", origin) if "adding replicas" in fields else ()
-    replicas = tuple(one for one in _numbers(fields, "Replicas", origin, 1) if one in isr or one not in adding)
-    is_offline = fields.get("leader", "").lower() in ("none", "-1")
+    adding, removing = (
+        _numbers(fields, label, origin) if label.lower() in fields else ()
+        for label in ("Adding Replicas", "Removing Replicas")
+    )
+    isr, is_offline = _numbers(fields, "Isr", origin), fields.get("leader", "").lower() in ("none", "-1")
     return Partition(
         _numbers(fields, "Partition", origin, 1, 1)[0],
-        replicas,
+        _numbers(fields, "Replicas", origin, 1),
         isr,
         None if is_offline else _numbers(fields, "Leader", origin, 1, 1)[0],
-    )
+    ).reassigning(adding, removing)
 
 
 def _topic(name: str, seen: _Seen) -> Topic:

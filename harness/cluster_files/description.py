@@ -3,11 +3,13 @@
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Any
 
+from fencepost.harness.cluster_files.facts import Fact, FactName, Source, merged_facts, without_source
+from fencepost.harness.cluster_files.machines import Site
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.harness.cluster_files.yaml_tree import Text, as_flag
-from fencepost.harness.text.words import joined
 from fencepost.model.configuration.checked import read_topic_properties
 from fencepost.model.configuration.cluster.unmodelled import OF_TOPICS, is_unmodelled
 from fencepost.model.configuration.known import TOPIC_PROPERTIES, kinds
@@ -17,6 +19,7 @@ from fencepost.model.configuration.values import whole_number
 #: A node's name in messages, and its properties.
 Node = tuple[str, list[Property]]
 
+AUTO_CREATE = "auto.create.topics.enable"
 RACK = "broker.rack"
 #: The origin of a value that no input states.
 ASSUMED = "assumed"
@@ -53,6 +56,22 @@ _MOST_GIVEN_ID = 1000
 _FLOAT = re.compile(r"-?\d{1,19}(\.\d{1,19})?e\+?\d{1,2}|-?\d{1,19}\.0", re.ASCII)
 
 
+class Platform(Enum):
+    """What runs the nodes, as far as the input shows it."""
+
+    #: Properties files, or what `kafka-configs` reports of brokers.
+    HOSTS = auto()
+    #: A cluster that was asked.
+    RUNNING = auto()
+    #: Only the environment of containers.
+    ENVIRONMENT = auto()
+    COMPOSE = auto()
+    KUBERNETES = auto()
+    MSK = auto()
+    #: Only topics are described, or nothing.
+    UNKNOWN = auto()
+
+
 @dataclass(slots=True)
 class Description:
     """A cluster, as far as its files or the running cluster show it.
@@ -62,7 +81,9 @@ class Description:
     zookeepers: the number of voting ZooKeeper servers. zookeeper_properties: their settings, by ZooKeeper's names.
     release: Kafka's release, such as "3.7" or "3.7.1". notes: what was assumed or left out, one line each.
     is_reported: running brokers reported the settings of `nodes`, so they are in effect.
-    ephemeral: where logs are that do not outlive their container or pod -> (origin, whose they are).
+    facts: what the readers found about storage, the ensemble and reassignments.
+    sites: where the nodes run, unless only their addresses show it.
+    has_zookeeper_file: `zookeeper_properties` are a server's whole file.
     unmodelled: settings that the model does not have, and that are not among the properties of `nodes`.
     """
 
@@ -76,32 +97,39 @@ class Description:
     release: str | None = None
     notes: list[str] = field(default_factory=list)
     is_reported: bool = False
-    ephemeral: dict[str, list[tuple[str, str]]] = field(default_factory=dict)
     unmodelled: list[Property] = field(default_factory=list)
+    platform: Platform = Platform.UNKNOWN
+    facts: list[Fact] = field(default_factory=list)
+    sites: list[Site] = field(default_factory=list)
+    has_zookeeper_file: bool = False
 
-    def note_ephemeral(self, origin: str, whose: str, place: str) -> None:
-        """Record that these nodes have no persistent volume. place: where their logs are, such as "on tmpfs"."""
-        if (origin, whose) not in self.ephemeral.setdefault(place, []):
-            self.ephemeral[place].append((origin, whose))
+    @property
+    def ephemeral(self) -> list[Fact]:
+        """The facts about nodes that lose their disk when they stop or are replaced."""
+        names = (FactName.STORAGE, FactName.ZOOKEEPER_STORAGE)
+        return merged_facts(fact for fact in self.facts if fact.name in names and fact.holds is False)
 
     @property
     def is_ephemeral(self) -> bool:
-        """Whether some nodes lose their disk when they stop or are replaced."""
+        """Whether there are such nodes."""
         return bool(self.ephemeral)
 
-    @property
-    def ephemeral_lines(self) -> list[str]:
-        """Say whose logs are where, in one sentence for each place."""
-        return [
-            f"the logs of {joined(list(dict.fromkeys(whose for _, whose in nodes)))} are {place}"
-            for place, nodes in self.ephemeral.items()
+    def note_absent(self, whose: str, origin: str) -> None:
+        """Record that the manifests of some nodes are not given."""
+        finding = f"the manifests of {whose} are not given"
+        self.facts += [
+            without_source(name, finding, origin, "give them too") for name in (FactName.STORAGE, FactName.MACHINES)
         ]
+
+    def note_managed(self, manager: str, *names: FactName) -> None:
+        """Record facts that a chart, an operator or a service takes care of."""
+        self.facts += [Fact(name, Source.DEFAULT, f"{manager} takes care of it") for name in names]
 
     @property
     def placed_brokers(self) -> tuple[int, ...]:
         """The ids of the brokers that have a replica of some topic, sorted."""
         return tuple(
-            sorted({broker for topic in self.topics for partition in topic.placement for broker in partition.replicas})
+            sorted({broker for topic in self.topics for partition in topic.stages for broker in partition.replicas})
         )
 
 

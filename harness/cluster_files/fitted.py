@@ -11,9 +11,10 @@ from fencepost.harness.cluster_files.description import (
     roles_of,
     values_of,
 )
+from fencepost.harness.cluster_files.facts import Source
 from fencepost.harness.simulation.spec import MAX_BROKERS, MAX_CONTROLLERS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.configuration.checked import NoEffect
+from fencepost.model.configuration.checked import AboutEnsemble, AboutRacks, EphemeralStorage, NoEffect, WouldNotStart
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,
     MIN_ISR_CAPPED,
@@ -41,10 +42,11 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
     cluster = read_cluster(nodes, mode, description.release, description.is_reported)
     given = cluster.given
     if not description.has_node_files:
-        given.remarks[:] = [line for line in given.remarks if "so Kafka would not start with it" not in line]
+        given.remarks[:] = [line for line in given.remarks if not isinstance(line, WouldNotStart)]
     description.notes += [
-        f"{line}, which is ephemeral storage; the simulation keeps a disk over a restart"
-        for line in description.ephemeral_lines
+        EphemeralStorage(f"{fact.words}; that is ephemeral storage, but the simulation keeps a disk over a restart")
+        for fact in description.ephemeral
+        if fact.source is Source.FILE
     ]
     description.notes += _refused_writes(given.modelled, description.release)
     if mode == "zk" and any(0 <= one - FIRST_CONTROLLER_ID < MAX_CONTROLLERS for one in cluster.broker_ids):
@@ -53,10 +55,10 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
         )
         cluster = replace(cluster, broker_ids=())
     if description.zookeepers is not None:
-        given.remarks[:] = [line for line in given.remarks if "zookeeper.connect" not in line]
+        given.remarks[:] = [line for line in given.remarks if not isinstance(line, AboutEnsemble)]
         cluster = replace(cluster, zookeepers=description.zookeepers)
     if description.is_whole and cluster.brokers is None:
-        given.remarks[:] = [line for line in given.remarks if RACK not in line]
+        given.remarks[:] = [line for line in given.remarks if not isinstance(line, AboutRacks)]
         controllers = (cluster.controllers or 1) if cluster.combined else cluster.controllers
         return replace(cluster, controllers=controllers, brokers=controllers if cluster.combined else 1)
     return cluster if description.is_whole or has_broker_count else _with_placed_brokers(cluster, description)

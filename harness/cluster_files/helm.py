@@ -14,20 +14,34 @@ charts are refused.
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import reduce
 from typing import Any
 
 from fencepost.harness.cluster_files.description import (
     ASSUMED_ZONES,
+    AUTO_CREATE,
     MOST_PARTITIONS,
     Description,
+    Platform,
     counted_nodes,
     kafka_value,
     spread_over_zones,
     topic_settings,
     yaml_properties,
 )
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.cluster_files.images import image_of, release_in
+from fencepost.harness.cluster_files.kubernetes import origin_at
+from fencepost.harness.cluster_files.machines import Disk, Site
+from fencepost.harness.cluster_files.pods import pod_volumes
+from fencepost.harness.cluster_files.scheduling import in_kubernetes, labels_at, one_per_machine
+from fencepost.harness.cluster_files.storage import (
+    COMPUTED,
+    DIRECTORY_SETTINGS,
+    chart_storage,
+    moved_folders,
+)
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.harness.cluster_files.yaml_tree import (
     Text,
@@ -55,6 +69,7 @@ _OLD_VALUES = {
     "numPartitions": ("num.partitions", "1"),
     "logFlushIntervalMessages": ("log.flush.interval.messages", "10000"),
     "logFlushIntervalMs": ("log.flush.interval.ms", "1000"),
+    "autoCreateTopicsEnable": (AUTO_CREATE, "true"),
     "logsDirs": ("log.dirs", "/bitnami/kafka/data"),
 }
 _OVERRIDES = ("extraConfig", "extraConfigYaml", "overrideConfiguration", "secretConfig")
@@ -114,7 +129,9 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
     Raises PropertyError if the settings are in a ConfigMap instead, or a value is wrong.
     """
     values = reduce(overlaid, map(_values, documents))
-    description = Description(is_whole=True, release=release_in(text_at(values, "image", "tag") or ""))
+    description = Description(
+        is_whole=True, platform=Platform.KUBERNETES, release=release_in(text_at(values, "image", "tag") or "")
+    )
     for group in (values, at(values, "controller"), at(values, "broker")):
         if (name := text_at(group, "existingConfigmap")) is not None:
             raise PropertyError(f"{name.origin}: the settings are in a ConfigMap; give its server.properties instead")
@@ -126,7 +143,7 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
         or bool(mapping_at(values, "listeners"))
         or not any(key in values for key in ("replicaCount", *_OLD_VALUES))
     )
-    members = (_new_layout if is_new else _old_layout)(values, source, description.notes)
+    members = (_new_layout if is_new else _old_layout)(values, source, description)
     if not any(roles != "controller" for _, roles, _ in members):
         raise PropertyError(f"{source}: these values give no broker; set broker.replicaCount")
     description.nodes = counted_nodes(source, members)
@@ -142,6 +159,12 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
             if is_external
             else (count_at(values, "zookeeper", "replicaCount", low=1) or 1)
         )
+        if not is_external:
+            own = at(values, "zookeeper")
+            _add_site(
+                Site("zookeeper", origin_at(own, source), description.zookeepers, is_voter=True), own, [], description
+            )
+            description.note_managed("the chart", FactName.ENSEMBLE)
     if text_at(values, "brokerRackAssignment") or flag_at(values, "brokerRackAwareness", "enabled"):
         spread_over_zones(description, ASSUMED_ZONES, source)
         description.notes.append(
@@ -151,32 +174,44 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
     if flag_at(values, "provisioning", "enabled"):
         description.topics = [_topic(topic, values, source) for topic in list_at(values, "provisioning", "topics")]
     _note_unread(values, is_new, description.notes)
-    _note_ephemeral(values, is_new, source, description)
     return description
 
 
-def _note_ephemeral(values: Any, is_new: bool, source: str, description: Description) -> None:
-    """With persistence.enabled=false the chart mounts an emptyDir."""
-    has_zookeepers = description.zookeepers is not None
-    for group, whose, has_nodes in (
-        (values, "the brokers", not is_new),
-        (at(values, "controller"), "the controllers", is_new and not has_zookeepers),
-        (at(values, "broker"), "the brokers", is_new and count_at(values, "broker", "replicaCount")),
-        (
-            at(values, "zookeeper"),
-            "the ZooKeeper servers",
-            has_zookeepers and flag_at(values, "zookeeper", "enabled") is not False,
-        ),
-    ):
-        if has_nodes and flag_at(group, "persistence", "enabled") is False:
-            description.note_ephemeral(source, whose, "on emptyDir")
+def _add_site(site: Site, values: Any, settings: Sequence[Property], description: Description) -> None:
+    """Add the storage and the placement of the nodes that this part of the values describes."""
+    chart = "zookeeper" if site.name == "zookeeper" else "kafka"
+    storage = chart_storage(FactName.STORAGE if chart == "kafka" else FactName.ZOOKEEPER_STORAGE, values)
+    volumes = {
+        str(text_at(values, "persistence", "mountPath") or "/bitnami/kafka"): None,
+        **pod_volumes({"volumeMounts": at(values, "extraVolumeMounts")}, {"volumes": at(values, "extraVolumes")}),
+    }
+    description.facts += [fact.about(site.name) for fact in (storage, *moved_folders(settings, volumes))]
+    labels = {
+        "app.kubernetes.io/name": chart,
+        "app.kubernetes.io/part-of": chart,
+        "app.kubernetes.io/instance": None,
+        "app.kubernetes.io/component": "controller-eligible" if site.name == "controller" else site.name,
+    }
+    disk = Disk.SHARED if text_at(values, "persistence", "existingClaim") else Disk.CLAIMED
+    site = replace(
+        site,
+        labels=labels | labels_at(values, "podLabels"),
+        disk=disk if storage.holds else Disk.LOCAL,
+        remedy="set podAntiAffinityPreset: hard",
+    )
+    if text_at(values, "podAntiAffinityPreset") == "hard" and not at(values, "affinity"):
+        site = one_per_machine(site, values["podAntiAffinityPreset"].origin)
+    if site.rules or at(values, "affinity"):
+        site = replace(site, remedy="add a required podAntiAffinity for all of them to affinity")
+    description.sites.append(in_kubernetes(site, values))
 
 
 def _has_zookeeper(values: Any) -> bool:
     return bool(flag_at(values, "zookeeper", "enabled") or list_at(values, "externalZookeeper", "servers"))
 
 
-def _old_layout(values: Any, source: str, notes: list[str]) -> _Members:
+def _old_layout(values: Any, source: str, description: Description) -> _Members:
+    notes = description.notes
     notes.append(f"{source}: read as values of Bitnami's chart 23 or older, with its defaults for the rest")
     settings = _properties(at(values, "config"))
     if not settings:  # a custom config file replaces all variables
@@ -195,13 +230,14 @@ def _old_layout(values: Any, source: str, notes: list[str]) -> _Members:
         if not is_kraft and not _has_zookeeper(values):
             notes.append(f"{source}: ZooKeeper is assumed, the default up to chart 21; kraft.enabled says otherwise")
     first = count_at(values, "minId") or count_at(values, "minBrokerId") or 0
-    return [
-        (first + index, "broker,controller" if is_kraft else "", settings)
-        for index in range(count_at(values, "replicaCount", low=1) or 1)
-    ]
+    count = count_at(values, "replicaCount", low=1) or 1
+    site = Site("kafka", origin_at(values, source), count, is_broker=True, is_voter=is_kraft)
+    _add_site(site, values, settings, description)
+    return [(first + index, "broker,controller" if is_kraft else "", settings) for index in range(count)]
 
 
-def _new_layout(values: Any, source: str, notes: list[str]) -> _Members:
+def _new_layout(values: Any, source: str, description: Description) -> _Members:
+    notes = description.notes
     notes.append(f"{source}: read as values of Bitnami's chart 24 or newer, with its defaults for the rest")
     is_kraft = flag_at(values, "kraft", "enabled") is not False and not flag_at(
         values, "broker", "zookeeperMigrationMode"
@@ -224,9 +260,14 @@ def _new_layout(values: Any, source: str, notes: list[str]) -> _Members:
             *variables,
         ]
         count, first = count_at(own, "replicaCount"), count_at(own, "minId", high=2**30)
+        count = default_count if count is None else count
+        site = Site(
+            group, origin_at(own, source), count, is_broker=roles[group] != "controller", is_voter=group == "controller"
+        )
+        if count:
+            _add_site(site, own, settings, description)
         members += [
-            ((default_first if first is None else first) + index, roles[group], settings)
-            for index in range(default_count if count is None else count)
+            ((default_first if first is None else first) + index, roles[group], settings) for index in range(count)
         ]
     if is_kraft and not any("controller" in roles for _, roles, _ in members):
         if not _has_zookeeper(values):
@@ -257,11 +298,11 @@ def _environment(values: Any) -> list[Property]:
         name, value = text_at(entry, "name"), text_at(entry, "value")
         if name is not None:
             # A value from a Secret is refused later, but only if the setting matters.
-            variables.append(Property(str(name), "(valueFrom)" if value is None else value.strip(), name.origin))
+            variables.append(Property(str(name), COMPUTED if value is None else value.strip(), name.origin))
     return [
         item
         for item in kafka_properties(variables, BITNAMI)
-        if item.value != "(valueFrom)" or item.name in server_fields()
+        if item.value != COMPUTED or item.name in (*server_fields(), *DIRECTORY_SETTINGS)
     ]
 
 

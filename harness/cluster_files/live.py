@@ -1,9 +1,9 @@
 """The description of a running cluster. This module needs kafka-python.
 
-`advise --bootstrap-server` sends only ApiVersions, Metadata, DescribeCluster, DescribeConfigs, DescribeQuorum and the
-SASL login, with a 10 s timeout each. None of them changes anything, and Metadata asks for all topics, so it creates
-none. It needs the extra `real`, access to every live broker, and Describe and DescribeConfigs on the cluster and
-topics. An unreadable setting is an error, never a default.
+`advise --bootstrap-server` sends only ApiVersions, Metadata, DescribeCluster, DescribeConfigs, DescribeQuorum,
+ListPartitionReassignments and the SASL login, with a 10 s timeout each. None of them changes anything, and Metadata
+asks for all topics, so it creates none. It needs the extra `real`, access to every live broker, and Describe and
+DescribeConfigs on the cluster and topics. An unreadable setting is an error, never a default.
 
 - Kafka hides topics that you may not describe.
 - Dedicated controllers are assumed to have the first broker's settings and no rack.
@@ -15,15 +15,23 @@ topics. An unreadable setting is an error, never a default.
 import contextlib
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from kafka import KafkaAdminClient
 from kafka.errors import for_code
-from kafka.protocol.admin import DescribeClusterRequest, DescribeConfigsRequest, DescribeQuorumRequest
+from kafka.protocol.admin import (
+    DescribeClusterRequest,
+    DescribeConfigsRequest,
+    DescribeQuorumRequest,
+    ListPartitionReassignmentsRequest,
+)
 from kafka.protocol.metadata import ApiVersionsRequest, MetadataRequest
 
-from fencepost.harness.cluster_files.description import ASSUMED, RACK, Description, counted_nodes, values_of
+from fencepost.harness.cluster_files.description import ASSUMED, RACK, Description, Platform, counted_nodes, values_of
+from fencepost.harness.cluster_files.facts import FactName, shown, without_source
 from fencepost.harness.cluster_files.running import Reported, broker_properties, reported_topic_settings
+from fencepost.harness.cluster_files.storage import DIRECTORY_SETTINGS, note_host_storage
 from fencepost.harness.cluster_files.topics import MIN_ISR, Partition, Topic, usual_replicas
 from fencepost.harness.real.kafka.connection.bootstrap import connect
 from fencepost.harness.real.kafka.connection.connector import Connector, api_keys, send
@@ -91,7 +99,10 @@ class _Reader:
         self._watch.begin("reading settings", "brokers", len(racks))
         settings = {broker: self._broker_settings(broker) for broker in self._watch.each(sorted(racks))}
         values = values_of(next(iter(settings.values())))
-        description = Description(is_whole=True, notes=self._notes, topics=list(self._topics(metadata.topics)))
+        description = Description(
+            is_whole=True, notes=self._notes, topics=list(self._topics(metadata.topics)), platform=Platform.RUNNING
+        )
+        self._add_reassignments(description, metadata.controller_id if metadata.controller_id in racks else None)
         if all(topic.name != OFFSETS_TOPIC for topic in description.topics):
             self._notes.append(
                 f"{self._source}: {OFFSETS_TOPIC} does not exist yet, or this user may not describe it; "
@@ -114,7 +125,30 @@ class _Reader:
                 self._source, [(broker, "", own) for broker, own in settings.items()], connect_string
             )
         description.release = self._release()
+        note_host_storage(description)
+        if len({broker.host for broker in metadata.brokers}) < len(racks):
+            finding = "brokers advertise the same host, which may be their machine or a proxy"
+            names = (FactName.MACHINES, FactName.DISKS)
+            description.facts += [without_source(name, finding, self._source, "check where they run") for name in names]
         return description
+
+    def _add_reassignments(self, description: Description, controller: int | None) -> None:
+        """Without an answer, as before Kafka 2.4, the fact has no source."""
+        if ListPartitionReassignmentsRequest.API_KEY not in api_keys(self._client):
+            return
+        request = ListPartitionReassignmentsRequest(timeout_ms=int(self._timeout_s * 1000), topics=None)
+        response = self._ask(request, controller)
+        if response.error_code:
+            return
+        moves = {
+            (topic.name, one.partition_index): (one.adding_replicas, one.removing_replicas)
+            for topic in response.topics
+            for one in topic.partitions
+        }
+        for place, topic in enumerate(description.topics):
+            own = tuple(one.reassigning(*moves.get((topic.name, one.number), ((), ()))) for one in topic.placement)
+            description.topics[place] = replace(topic, placement=own, replicas=usual_replicas(own))
+        description.facts.append(shown(FactName.NO_REASSIGNMENT, "no replicas are being removed", self._source))
 
     def _release(self) -> str:
         """Return the library's guess from the API versions, or a later release whose properties every broker has."""
@@ -270,7 +304,7 @@ class _Reader:
                 f"{self._source}: brokers do not show the settings of the controllers {', '.join(map(str, isolated))}; "
                 f"those of broker {members[0][0]} are assumed{', and no rack' if has_racks else ''}"
             )
-        common = [item for item in members[0][2] if item.name not in (RACK, "log.dirs")]
+        common = [item for item in members[0][2] if item.name not in (RACK, *DIRECTORY_SETTINGS)]
         return [*members, *((voter, "controller", common) for voter in isolated)]
 
     def _voters(self) -> list[int]:

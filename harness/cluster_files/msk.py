@@ -20,14 +20,18 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.cluster_files.description import (
+    AUTO_CREATE,
     MOST_PARTITIONS,
     Description,
+    Platform,
     counted_nodes,
     spread_over_zones,
     topic_settings,
 )
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.cluster_files.hcl import Block, NotKnown, as_text
 from fencepost.harness.cluster_files.images import release_in
+from fencepost.harness.cluster_files.positions import file_of
 from fencepost.harness.cluster_files.terraform import Module, not_known
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.harness.cluster_files.yaml_tree import Text, count_at
@@ -44,6 +48,7 @@ from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.properties_file import Property, PropertyError, parse_properties
 
 _SERVICE, _CONFIGURATION = "Amazon MSK's defaults", "aws_msk_configuration"
+_MANAGED = (FactName.ENSEMBLE, FactName.STORAGE, FactName.ZOOKEEPER_STORAGE, FactName.MACHINES, FactName.DISKS)
 _QUORUM, _FIRST_CONTROLLER_ID = 3, 101
 
 
@@ -87,7 +92,8 @@ def read_msk(files: Sequence[tuple[Path, str]]) -> Description | None:
             f"{clusters[1][0].origin}: a second MSK cluster ({clusters[1][0].labels[-1]}, after "
             f"{clusters[0][0].labels[-1]}); give the file of one cluster"
         )
-    description = Description(is_whole=True)
+    description = Description(is_whole=True, platform=Platform.MSK)
+    description.note_managed("Amazon MSK", *_MANAGED)
     _read_cluster(module, *clusters[0], description)
     # If the folder has other clusters, the topics in its other files may be theirs.
     own = module.blocks if len(_clusters(module.blocks)) == 1 else module.given
@@ -120,7 +126,7 @@ def _count(module: Module, block: Block, name: str, high: int = 1000) -> int | N
 
 
 def _read_cluster(module: Module, cluster: Block, names: _Names, description: Description) -> None:
-    source, group = cluster.origin.rpartition(" line ")[0], [*cluster.inner("broker_node_group_info"), cluster][0]
+    source, group = file_of(cluster.origin), [*cluster.inner("broker_node_group_info"), cluster][0]
     version, brokers = module.get(cluster, "kafka_version", as_text), _count(module, cluster, names.brokers)
     description.release = release_in(version or "")
     if names.per_zone:
@@ -137,7 +143,7 @@ def _read_cluster(module: Module, cluster: Block, names: _Names, description: De
         REPLICATION: min(zones, brokers, 3),
         MIN_ISR: 2 if zones > 2 else 1,
         UNCLEAN: not (is_tiered or is_express),
-        "auto.create.topics.enable": False,
+        AUTO_CREATE: False,
         **dict.fromkeys((OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION), min(brokers, 3)),
     }
     settings = [

@@ -41,7 +41,7 @@ def weak_partitions(topics: Iterable[Topic], racks: Mapping[int, str], min_isr: 
     found: dict[tuple[str, str, str], list[int]] = {}
     for topic in topics:
         minimum = int(dict(topic.settings).get(MIN_ISR, min_isr))
-        for partition in topic.placement:
+        for partition in topic.stages:
             for kind, problem in (
                 *_of_replicas(partition, topic, minimum),
                 *_of_racks(partition, racks, minimum),
@@ -50,7 +50,8 @@ def weak_partitions(topics: Iterable[Topic], racks: Mapping[int, str], min_isr: 
                 found.setdefault((kind, topic.name, problem), []).append(partition.number)
     ranked = sorted(found, key=lambda key: (KINDS.index(key[0]), key[1:]))
     return tuple(
-        WeakPartitions(kind, name, tuple(sorted(found[kind, name, problem])), problem) for kind, name, problem in ranked
+        WeakPartitions(kind, name, tuple(sorted(set(found[kind, name, problem]))), problem)
+        for kind, name, problem in ranked
     )
 
 

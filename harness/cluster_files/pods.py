@@ -2,13 +2,15 @@
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from fencepost.harness.cluster_files.containers import Service
 from fencepost.harness.cluster_files.images import image_of
-from fencepost.harness.cluster_files.kubernetes import name_of, origin_of
-from fencepost.harness.cluster_files.storage import TMPFS, is_in_memory
+from fencepost.harness.cluster_files.kubernetes import kind_of, name_of, origin_of
+from fencepost.harness.cluster_files.machines import HOSTNAME, Disk, Site
+from fencepost.harness.cluster_files.scheduling import in_kubernetes, labels_at
+from fencepost.harness.cluster_files.storage import Unsure, place_on_host
 from fencepost.harness.cluster_files.yaml_tree import Text, at, count_at, list_at, mapping_at, text_at
 from fencepost.model.configuration.properties_file import Property
 
@@ -17,6 +19,22 @@ HIDDEN = "\0hidden\0"
 #: The name of a ConfigMap -> its data.
 ConfigMaps = Mapping[str, Mapping[Text, Any]]
 _REFERENCE = re.compile(r"\$\(([A-Za-z_][\w.-]*)\)", re.ASCII)
+#: The kinds of volume that outlive a pod, and follow it to another machine.
+_LASTING = frozenset(
+    (
+        "persistentVolumeClaim",
+        "nfs",
+        "iscsi",
+        "fc",
+        "rbd",
+        "cephfs",
+        "glusterfs",
+        "awsElasticBlockStore",
+        "gcePersistentDisk",
+        "azureDisk",
+        "azureFile",
+    )
+)
 _POD_INDEX = "apps.kubernetes.io/pod-index"
 
 
@@ -55,16 +73,26 @@ def containers_of(workload: Any, maps: ConfigMaps) -> list[Container]:
     """The containers of a workload, without its init containers. Raises PropertyError for a wrong `replicas`."""
     pod, name = at(workload, "spec", "template", "spec"), name_of(workload)
     replicas = count_at(workload, "spec", "replicas")
+    site = Site(
+        name,
+        origin_of(workload),
+        1 if replicas is None else replicas,
+        labels=labels_at(workload, "spec", "template", "metadata", "labels"),
+        remedy="add a required podAntiAffinity",
+    )
+    site = in_kubernetes(site, pod, text_at(workload, "metadata", "namespace"))
     return [
         Container(
             Service(
-                name,
-                origin_of(workload),
-                image_of(text_at(own, "image") or ""),
-                _variables(own, name, 0, maps),
-                " ".join(_words(own)),
-                _volumes(own, pod, workload),
-                1 if replicas is None else replicas,
+                name=name,
+                origin=site.origin,
+                image=image_of(text_at(own, "image") or ""),
+                variables=_variables(own, name, 0, maps),
+                command=" ".join(_words(own)),
+                volumes=pod_volumes(own, pod, workload, is_pinned=len(site.allowed.get(HOSTNAME, ())) == 1),
+                replicas=site.count,
+                site=replace(site, disk=_disk(pod, workload, site.count)),
+                keeps_host_name=kind_of(workload) == "statefulset" or at(pod, "hostname") is not None,
             ),
             workload,
             own,
@@ -110,9 +138,17 @@ def _value_from(source: Any, workload: str, ordinal: int, maps: ConfigMaps) -> s
     return text_at(maps.get(text_at(reference, "name") or "", {}), text_at(reference, "key") or "") or HIDDEN
 
 
-def _volumes(container: Any, pod: Any, workload: Any) -> dict[str, str | None]:
+def _disk(pod: Any, workload: Any, replicas: int) -> Disk:
+    kinds = {kind for volume in list_at(pod, "volumes") for kind in mapping_at(volume)}
+    if list_at(workload, "spec", "volumeClaimTemplates") or ("persistentVolumeClaim" in kinds and replicas == 1):
+        return Disk.CLAIMED
+    return Disk.SHARED if kinds & _LASTING else Disk.LOCAL
+
+
+def pod_volumes(container: Any, pod: Any, workload: Any = None, is_pinned: bool = False) -> dict[str, str | None]:
+    """`Service.volumes`. is_pinned: the pod always runs on the same machine."""
     places = {
-        text_at(volume, "name"): _place(volume)
+        text_at(volume, "name"): _place(volume, is_pinned)
         for volume in list_at(pod, "volumes")
         if not any(at(volume, kind) for kind in ("configMap", "secret", "projected", "downwardAPI"))
     }
@@ -125,10 +161,13 @@ def _volumes(container: Any, pod: Any, workload: Any) -> dict[str, str | None]:
     }
 
 
-def _place(volume: Any) -> str | None:
+def _place(volume: Any, is_pinned: bool) -> str | None:
     """Where a volume keeps its data, if that does not outlive the pod. A volume without a source is an emptyDir."""
     if not isinstance(volume, dict) or "emptyDir" in volume or volume.keys() == {"name"}:
         return "on emptyDir"
     if "ephemeral" in volume:
         return "on an ephemeral volume"
-    return TMPFS if is_in_memory(text_at(volume, "hostPath", "path") or "/") else None
+    if "hostPath" in volume:
+        left_behind = None if is_pinned else Unsure("on a hostPath, which stays behind if the pod moves")
+        return place_on_host(text_at(volume, "hostPath", "path") or "/") or left_behind
+    return None if volume.keys() & _LASTING else Unsure("on a kind of volume that is not known to last")

@@ -48,7 +48,7 @@ def broker_properties(settings: Iterable[Reported]) -> list[Property]:
         field = server_fields().get(item.name)
         is_a_feature = item.name in _OF_FEATURES and bool(values.get("process.roles"))
         differs = field is not None and item.value != field_text(field, field.default) and not is_a_feature
-        if differs if is_default else (field or item.name in deciding):
+        if item.name == "log.dir" or (differs if is_default else (field or item.name in deciding)):
             kept.append(item)
     return kept
 

@@ -19,7 +19,6 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.cluster_files.containers import (
-    count_ensemble,
     is_node,
     is_zookeeper,
     node_properties,
@@ -32,14 +31,17 @@ from fencepost.harness.cluster_files.description import (
     IDENTITY,
     RACK,
     Description,
+    Platform,
     counted_nodes,
     roles_of,
     spread_over_zones,
     values_of,
 )
+from fencepost.harness.cluster_files.ensemble import CONFIGURATION_FILE, ZooKeeper, read_ensemble
 from fencepost.harness.cluster_files.kubernetes import name_of, resources
 from fencepost.harness.cluster_files.pods import HIDDEN, ConfigMaps, Container, containers_of, expanded
 from fencepost.harness.cluster_files.start_scripts import script_settings
+from fencepost.harness.cluster_files.storage import DIRECTORY_SETTINGS, with_computed_parts
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.harness.cluster_files.yaml_tree import Text, at, flag_at, list_at, mapping_at, text_at
 from fencepost.model.configuration.cluster.unmodelled import OF_BROKERS
@@ -68,9 +70,9 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
 
     Raises PropertyError if a setting that matters is not visible, a role is missing, or there are several clusters.
     """
-    maps, description = _config_maps(documents), Description(is_whole=True)
+    maps, description = _config_maps(documents), Description(is_whole=True, platform=Platform.KUBERNETES)
     containers = _containers(documents, maps)
-    ensemble = [one.service for one in containers if is_zookeeper(one.service)]
+    ensemble = [_zookeeper(one, maps) for one in containers if is_zookeeper(one.service)]
     nodes = {id(one.workload): one for one in reversed(containers) if _runs_kafka(one, maps)}
     groups = [
         (one, [_pod(one, ordinal, maps, bool(ensemble), description) for ordinal in range(one.service.replicas)])
@@ -81,8 +83,11 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     connect = values_of(properties).get("zookeeper.connect", "zookeeper:2181")
     members, other_voters = _members(groups)
     description.nodes = counted_nodes(first.workload["kind"].source, members, connect, other_voters)
+    description.sites = [one.service.site_of_node(pods[0]) for one, pods in groups]
+    if other_voters:
+        description.note_absent("the controllers", first.service.origin)
     if not values_of(properties).get("process.roles"):
-        count_ensemble(ensemble, properties, description)
+        read_ensemble(ensemble, properties, description)
     racks = [item for _, pods in groups for pod in pods for item in pod if item.name == RACK and HIDDEN in item.value]
     if racks:
         spread_over_zones(description, ASSUMED_ZONES, racks[0].origin)
@@ -92,6 +97,16 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     description.release = oldest_release(one.service for one, _ in groups)
     description.topics = list(dict.fromkeys(_topics(documents, maps)))
     return description
+
+
+def _zookeeper(container: Container, maps: ConfigMaps) -> ZooKeeper:
+    files = [text for name, text in _mounted(container, maps) if CONFIGURATION_FILE.fullmatch(name)]
+    variables = {item.name: item for item in container.service.variables}
+    return ZooKeeper(
+        replace(container.service, command=expanded("\n".join(_scripts(container, maps)), variables)),
+        [item for text in files for item in parse_properties(text.in_place, text.source)],
+        has_hidden_settings=bool(_missing_maps(container, maps)),
+    )
 
 
 def _topics(documents: Sequence[Any], maps: ConfigMaps) -> Iterator[Topic]:
@@ -178,21 +193,27 @@ def _pod(
     return properties
 
 
-def _check_complete(container: Container, maps: ConfigMaps, description: Description) -> None:
-    """Refuse a pod whose settings may be in a ConfigMap that is not given, or in a Secret."""
+def _missing_maps(container: Container, maps: ConfigMaps) -> list[Text]:
+    """The names of the ConfigMaps that may hold settings of the container, and are not given."""
     named = [source["configMapRef"] for source in list_at(container.own, "envFrom") if at(source, "configMapRef")]
     for mount, volume in container.mounts():
         where = f"{text_at(mount, 'name')} {text_at(mount, 'mountPath')}"
         if at(volume, "configMap") and not _OTHER_FILES.search(where):
             named.append(volume["configMap"])
+    names = [text_at(reference, "name") for reference in named if not flag_at(reference, "optional")]
+    return [name for name in names if name is not None and name not in maps]
+
+
+def _check_complete(container: Container, maps: ConfigMaps, description: Description) -> None:
+    """Refuse a pod whose settings may be in a ConfigMap that is not given, or in a Secret."""
+    for mount, volume in container.mounts():
         if at(volume, "secret") and (path := text_at(mount, "mountPath")) and _SERVER_FILE.fullmatch(path):
             raise PropertyError(f"{path.origin}: the settings are in a Secret; give that server.properties instead")
-    for reference in named:
-        name = text_at(reference, "name")
-        if name is not None and name not in maps and not flag_at(reference, "optional"):
-            raise PropertyError(
-                f"{name.origin}: the ConfigMap {name} may hold settings of {container.service.name}; give it, too"
-            )
+    if missing := _missing_maps(container, maps):
+        raise PropertyError(
+            f"{missing[0].origin}: the ConfigMap {missing[0]} may hold settings of {container.service.name}; "
+            "give it, too"
+        )
     description.notes += [
         f"{name.origin}: the Secret {name} is assumed to hold no setting that matters here"
         for source in list_at(container.own, "envFrom")
@@ -226,7 +247,9 @@ def _visible(properties: Sequence[Property]) -> list[Property]:
             )
         elif item.name == RACK:
             kept.append(replace(item, value=HIDDEN))
-        elif item.name in ("log.dirs", "log.dir", "metadata.log.dir", "zookeeper.connect", _BOOTSTRAP):
+        elif item.name in DIRECTORY_SETTINGS:
+            kept.append(replace(item, value=with_computed_parts(item.value)))
+        elif item.name in ("zookeeper.connect", _BOOTSTRAP):
             kept.append(replace(item, value=re.sub(r"\$\{[^}]*\}|\$\(\w+\)|\$\w*", "x", item.value)))
         elif item.name == _VOTERS and "," in item.value:
             kept.append(item)

@@ -6,21 +6,27 @@ are assumed. JBOD volumes become `log.dirs`.
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.cluster_files.description import (
     ASSUMED_ZONES,
     MOST_PARTITIONS,
     Description,
+    Platform,
     counted_nodes,
     spread_over_zones,
     topic_settings,
     yaml_properties,
 )
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.cluster_files.images import release_in
-from fencepost.harness.cluster_files.kubernetes import kind_of, name_of, origin_of, resources
+from fencepost.harness.cluster_files.kubernetes import kind_of, name_of, origin_at, origin_of, resources
+from fencepost.harness.cluster_files.machines import Disk, Site
+from fencepost.harness.cluster_files.scheduling import in_kubernetes, labels_at
+from fencepost.harness.cluster_files.storage import Unsure, storage_fact
 from fencepost.harness.cluster_files.topics import Topic
-from fencepost.harness.cluster_files.yaml_tree import at, count_at, list_at, mapping_at, text_at
+from fencepost.harness.cluster_files.yaml_tree import Text, at, count_at, list_at, mapping_at, text_at
 from fencepost.model.configuration.cluster.unmodelled import TIERED_BROKERS, UNMODELLED
 from fencepost.model.configuration.known import zookeeper_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError
@@ -94,7 +100,9 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
     on_zookeeper = at(cluster, "spec", "zookeeper") is not None and annotations["kraft"] != "enabled"
     settings = _settings(kafka, description.notes)
     members = (
-        list(_members(pools, settings, on_zookeeper, description)) if annotations["node-pools"] != "disabled" else []
+        list(_members(cluster, pools, settings, on_zookeeper, description))
+        if annotations["node-pools"] != "disabled"
+        else []
     )
     if not members:
         replicas = count_at(kafka, "replicas", low=1)
@@ -103,7 +111,9 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
                 f"{origin_of(cluster)}: the nodes of {name_of(cluster)} are not here; give its "
                 "KafkaNodePool resources, too"
             )
-        own = [*settings, *_storage(kafka, "the brokers", description)]
+        own = [*settings, *_log_directories(kafka)]
+        site = Site("kafka", origin_at(kafka, source), replicas, is_broker=True, is_voter=not on_zookeeper)
+        _add_site(site, kafka, cluster, description)
         members = [(node_id, "" if on_zookeeper else "broker,controller", own) for node_id in range(replicas)]
         if not on_zookeeper:
             description.notes.append(
@@ -114,9 +124,13 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
         if not any(role in roles for _, roles, _ in members):
             raise PropertyError(f"{origin_of(cluster)}: no KafkaNodePool has the role {role}; give all pools")
     description.nodes, description.is_whole = counted_nodes(source, members), True
+    description.platform = Platform.KUBERNETES
     if on_zookeeper:
         description.zookeepers = count_at(cluster, "spec", "zookeeper", "replicas", low=1)
-        _storage(at(cluster, "spec", "zookeeper"), "the ZooKeeper servers", description)
+        zookeeper = at(cluster, "spec", "zookeeper")
+        site = Site("zookeeper", origin_at(zookeeper, source), description.zookeepers or 3, is_voter=True)
+        _add_site(site, zookeeper, cluster, description)
+        description.note_managed("Strimzi", FactName.ENSEMBLE)
         given = yaml_properties(mapping_at(cluster, "spec", "zookeeper", "config"))
         description.zookeeper_properties = [item for item in given if item.name in (*zookeeper_fields(), *UNMODELLED)]
     description.release = release_in(text_at(kafka, "version") or text_at(cluster, "status", "kafkaVersion") or "")
@@ -138,7 +152,7 @@ def _settings(kafka: Any, notes: list[str]) -> list[Property]:
 
 
 def _members(
-    pools: list[Any], settings: list[Property], on_zookeeper: bool, description: Description
+    cluster: Any, pools: list[Any], settings: list[Property], on_zookeeper: bool, description: Description
 ) -> Iterator[tuple[int, str, list[Property]]]:
     """The nodes of the pools. Those without an id in the status of their pool get the lowest free ones."""
     known = [
@@ -161,19 +175,66 @@ def _members(
                 f"{name_of(pool)} are left out"
             )
             continue
-        storage = _storage(at(pool, "spec"), f"the nodes of {name_of(pool)}", description)
-        own = [*settings, *(storage if "broker" in roles else ())]
+        site = Site(
+            name_of(pool), origin_of(pool), replicas, is_broker="broker" in roles, is_voter="controller" in roles
+        )
+        if replicas:
+            _add_site(site, pool["spec"], cluster, description)
+        own = [*settings, *_log_directories(pool["spec"])] if "broker" in roles else settings
         for index in range(replicas):
             node_id = ids[index] if index < len(ids) else None
             yield next(free) if node_id is None else node_id, "" if on_zookeeper else ",".join(sorted(roles)), own
 
 
-def _storage(spec: Any, whose: str, description: Description) -> list[Property]:
-    """log.dirs, for JBOD. Ephemeral storage is noted."""
-    volumes = list_at(spec, "storage", "volumes") or [at(spec, "storage")]
-    types = [kind for volume in volumes if (kind := text_at(volume, "type"))]
-    for kind in [kind for kind in types if kind.lower() == "ephemeral"][:1]:
-        description.note_ephemeral(kind.origin, whose, "on emptyDir")
+def _add_site(site: Site, spec: Any, cluster: Any, description: Description) -> None:
+    """Add the storage and the placement of a pool, of spec.kafka or of spec.zookeeper."""
+    part = "zookeeper" if spec is at(cluster, "spec", "zookeeper") else "kafka"
+    name = FactName.STORAGE if part == "kafka" else FactName.ZOOKEEPER_STORAGE
+    places = {"persistent-claim": None, "ephemeral": "on emptyDir"}
+    types = _storage_types(spec)
+    for kind in types:
+        place = places.get(str(kind).lower(), Unsure("on storage of no known type"))
+        fact = storage_fact(name, place, kind.origin if kind else site.origin, "use storage of type persistent-claim")
+        description.facts.append(fact.about(site.name))
+    # A pool's template replaces that of the cluster.
+    pod = at(at(spec, "template") or at(cluster, "spec", part, "template"), "pod")
+    site = replace(
+        site,
+        labels=_labels(site, name_of(cluster), part)
+        | labels_at(cluster, "metadata", "labels")
+        | labels_at(pod, "metadata", "labels"),
+        disk=Disk.CLAIMED if set(types) == {"persistent-claim"} else Disk.LOCAL,
+        remedy="add a required podAntiAffinity to template.pod",
+    )
+    description.sites.append(in_kubernetes(site, pod, text_at(cluster, "metadata", "namespace")))
+
+
+def _labels(site: Site, cluster: str, part: str) -> dict[str, str | None]:
+    """The labels that the operator gives to the pods."""
+    labels: dict[str, str | None] = {
+        "strimzi.io/cluster": cluster,
+        "strimzi.io/kind": "Kafka",
+        "strimzi.io/name": f"{cluster}-{part}",
+        "strimzi.io/component-type": part,
+        "strimzi.io/controller-name": f"{cluster}-{site.name}",
+        "app.kubernetes.io/name": part,
+        "app.kubernetes.io/instance": cluster,
+        "app.kubernetes.io/part-of": f"strimzi-{cluster}",
+    }
+    if part == "kafka":
+        labels["strimzi.io/pool-name"] = site.name
+        labels["strimzi.io/broker-role"] = str(site.is_broker).lower()
+        labels["strimzi.io/controller-role"] = str(site.is_voter).lower()
+    return labels
+
+
+def _storage_types(spec: Any) -> list[Text | None]:
+    return [text_at(volume, "type") for volume in list_at(spec, "storage", "volumes") or [at(spec, "storage")]]
+
+
+def _log_directories(spec: Any) -> list[Property]:
+    """log.dirs, for JBOD."""
+    types = [kind for kind in _storage_types(spec) if kind]
     directories = ",".join(f"/var/lib/kafka/data-{index}" for index in range(len(types)))
     return [Property("log.dirs", directories, types[0].origin)] if len(types) > 1 else []
 

@@ -20,12 +20,23 @@ INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC)
 
 @dataclass(frozen=True, slots=True)
 class Partition:
-    """Where the replicas of one partition are, by broker id. leader: None while the partition is offline."""
+    """Where the replicas of one partition are, by broker id."""
 
     number: int
     replicas: tuple[int, ...]
     isr: tuple[int, ...]
+    #: None while the partition is offline.
     leader: int | None
+    #: The replicas that are left after a running reassignment, if that takes some away.
+    target: tuple[int, ...] = ()
+
+    def reassigning(self, adding: Sequence[int], removing: Sequence[int]) -> "Partition":
+        """The partition during a reassignment. A replica that is being added does not count before it is in sync."""
+        return replace(
+            self,
+            replicas=tuple(one for one in self.replicas if one in self.isr or one not in adding),
+            target=tuple(one for one in self.replicas if one not in removing) if removing else (),
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +59,12 @@ class Topic:
     origin: str = "given"
 
     @property
+    def stages(self) -> list[Partition]:
+        """Its partitions as they are, and as the running reassignments will leave them."""
+        moving = [one for one in self.placement if one.target]
+        return [*self.placement, *(Partition(one.number, one.target, one.target, one.target[0]) for one in moving)]
+
+    @property
     def modelled(self) -> dict[str, str]:
         """The settings that the model uses."""
         return {name: value for name, value in self.settings if name in TOPIC_PROPERTIES}
@@ -60,7 +77,7 @@ class Topic:
 
 def usual_replicas(placement: Iterable[Partition]) -> int | None:
     """The number of replicas that most partitions have, the higher one in a tie; None without partitions."""
-    counts = Counter(len(partition.replicas) for partition in placement)
+    counts = Counter(len(partition.target or partition.replicas) for partition in placement)
     return max(counts, key=lambda replicas: (counts[replicas], replicas), default=None)
 
 

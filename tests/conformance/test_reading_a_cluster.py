@@ -20,7 +20,15 @@ from fencepost.histories.errors import InputError
 _VERSION = "4.4.0"
 _PASSWORD = "open-sesame"
 _MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
-_READ_REQUESTS = {"ApiVersions", "Metadata", "DescribeConfigs", "DescribeQuorum", "SaslHandshake", "SaslAuthenticate"}
+_READ_REQUESTS = {
+    "ApiVersions",
+    "Metadata",
+    "DescribeConfigs",
+    "DescribeQuorum",
+    "ListPartitionReassignments",
+    "SaslHandshake",
+    "SaslAuthenticate",
+}
 _MINIMUM = "min.insync.replicas"
 
 pytestmark = pytest.mark.conformance

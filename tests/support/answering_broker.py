@@ -10,7 +10,9 @@ from typing import Any
 from kafka.protocol import admin, metadata
 
 API_VERSIONS, METADATA, DESCRIBE_CONFIGS, DESCRIBE_QUORUM, DESCRIBE_CLUSTER = 18, 3, 32, 55, 60
+LIST_REASSIGNMENTS = 46
 _MESSAGES = {
+    LIST_REASSIGNMENTS: (admin.ListPartitionReassignmentsRequest, admin.ListPartitionReassignmentsResponse),
     API_VERSIONS: (metadata.ApiVersionsRequest, metadata.ApiVersionsResponse),
     METADATA: (metadata.MetadataRequest, metadata.MetadataResponse),
     DESCRIBE_CONFIGS: (admin.DescribeConfigsRequest, admin.DescribeConfigsResponse),
@@ -18,15 +20,24 @@ _MESSAGES = {
     DESCRIBE_CLUSTER: (admin.DescribeClusterRequest, admin.DescribeClusterResponse),
 }
 #: Key -> highest version. Fetch 17 shows Kafka 3.9.
-_VERSIONS = {API_VERSIONS: 4, METADATA: 12, DESCRIBE_CONFIGS: 4, DESCRIBE_QUORUM: 1, DESCRIBE_CLUSTER: 2, 1: 17}
+_VERSIONS = {
+    API_VERSIONS: 4,
+    METADATA: 12,
+    DESCRIBE_CONFIGS: 4,
+    DESCRIBE_QUORUM: 1,
+    DESCRIBE_CLUSTER: 2,
+    LIST_REASSIGNMENTS: 0,
+    1: 17,
+}
 
 
 class AnsweringBroker(socketserver.ThreadingTCPServer):
     """requests, keys: all that arrived, and their API keys. silent: the keys that get no answer.
 
-    errors: a resource's name, or "quorum" -> its error code.
+    errors: a resource's name, "quorum" or "reassignments" -> its error code.
     racks: of the brokers that are up. fenced: of those that only DescribeCluster lists.
     topics: name -> (its settings, (replicas, ISR) of each partition).
+    removing: a topic -> the replicas that its first partition is losing.
     """
 
     daemon_threads = True
@@ -40,6 +51,7 @@ class AnsweringBroker(socketserver.ThreadingTCPServer):
         self.silent: set[int] = set()
         self.racks = {1: "a", 2: "a", 3: "b"}
         self.fenced: dict[int, str] = {}
+        self.removing: dict[str, list[int]] = {}
         self.voters = [1, 2, 3]
         self.settings = {"process.roles": "broker,controller", "min.insync.replicas": "2"}
         self.topics: dict[str, tuple[dict[str, str], list[tuple[list[int], list[int]]]]] = {}
@@ -79,6 +91,9 @@ class AnsweringBroker(socketserver.ThreadingTCPServer):
                     )
                 ],
             )
+        if key == LIST_REASSIGNMENTS:
+            moves = [(name, [(0, self.topics[name][1][0][0], [], leaving)]) for name, leaving in self.removing.items()]
+            return kind(error_code=self.errors.get("reassignments", 0), topics=moves)
         if key == DESCRIBE_CONFIGS:
             return kind(results=[self._configs(kind.DescribeConfigsResult, one) for one in request.resources])
         topic = kind.MetadataResponseTopic

@@ -16,7 +16,9 @@ from fencepost.harness.cli.options import (
     refuse,
 )
 from fencepost.harness.cli.values import FLAG, Choice, IntRange, Name, Text
+from fencepost.harness.cluster_files.facts import FactName
 from fencepost.histories.errors import EXIT_CODES, InputError
+from fencepost.histories.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from fencepost.harness.advice.assessment import Plan
@@ -35,6 +37,7 @@ _SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
 
 
 _ROWS = Name("row,...", lambda _: ROWS, "broker,disk", many=True)
+_FACTS = Name("fact,...", lambda _: [name.value for name in FactName], "separate-machines", many=True)
 _ROW_LIST = "\b\nRows:\n" + "\n".join(
     textwrap.wrap(", ".join(ROWS), 76, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
 )
@@ -43,6 +46,7 @@ _ROW_LIST = "\b\nRows:\n" + "\n".join(
 @click.command(short_help="Answer whether your cluster can lose data, and what to change.", epilog=_ROW_LIST)
 @Option("--must-survive", _ROWS, "For CI: exit with 1 only if one of these rows loses data.", multiple=True)
 @Option("--must-stay-writable", _ROWS, "For CI: likewise if writes do not resume without a repair.", multiple=True)
+@Option("--assume", _FACTS, "Vouch for facts that the files do not show, or that differ in production.", multiple=True)
 @Option("--kafka-version", Text("X.Y"), "Your release of Kafka.", "as your files say, else 4.0, or 3.9 with ZooKeeper")
 @Option("--migration", FLAG, "Assess a migration to KRaft instead: each step's time, worst crash and rollback.")
 @Option("--partitions", IntRange(1, 1000), "With --migration: number of partitions.", "1000")
@@ -76,7 +80,8 @@ def advise(migration: bool, partitions: int | None, topics: int | None, jobs: in
         refuse(("partitions", "topics"), "use it with --migration")
         return _advise_failures({**options, **_FIXED}, jobs, form)
     refuse(
-        ("must_survive", "must_stay_writable", "kafka_version"), "cannot be used with --migration, which has no table"
+        ("must_survive", "must_stay_writable", "assume", "kafka_version"),
+        "cannot be used with --migration, which has no table",
     )
     counts = migration_advice.numbers(partitions, topics)
     migration_advice.check_files(options)
@@ -87,8 +92,8 @@ def advise(migration: bool, partitions: int | None, topics: int | None, jobs: in
 
 def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.advice import assessment, inputs, releases
+    from fencepost.harness.advice.deployment import deployment_of
     from fencepost.harness.advice.stalls import measure_stalls
-    from fencepost.harness.advice.table import on_ephemeral_storage
     from fencepost.harness.cli.commands import advise_output, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
@@ -104,8 +109,12 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     assert given is not None
     release = releases.release_of(asked.spec.mode, options["kafka_version"], asked.release)
     spec = releases.with_release_defaults(replace(asked.spec, draws_cluster=False), release)
-    groups = inputs.subjects_of(spec, given.description, asked.weak_partitions, [given.producers, given.consumers])
+    deployment = deployment_of(given.description, spec, _vouched(options))
+    groups = inputs.subjects_of(
+        spec, given.description, asked.weak_partitions, [given.producers, given.consumers], deployment
+    )
     known = inputs.circumstances_of(release, given.description, given.topics, bool(given.consumers.items))
+    known = replace(known, deployment=deployment)
     assessment.check_gates(groups, plan)
     check_store(plan.store)
     remove_junit(options["junit"])
@@ -114,8 +123,6 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         advice = assessment.advise(
             groups, release, replace(plan, make_pool=make_pool), watch, shrink_output.progress_callback(watch), known
         )
-    for group in advice.groups if asked.is_ephemeral else ():
-        group.table = on_ephemeral_storage(group.table)
     # Without files the timeouts are a tenth of Kafka's defaults, unless the user has asked for exactly those.
     times = SHORTENED_BY if spec.profile == "campaign" and options["profile"] is None else cluster.times_divided_by
     stalls = None
@@ -123,7 +130,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
             watch.begin("simulating an open transaction and rebalances")
             stalls = measure_stalls(groups[0].spec, is_shortened=times > 1)
-    answer = advise_output.Answer(advice, asked, cluster, times, stalls, given.description.ephemeral_lines)
+    answer = advise_output.Answer(advice, asked, cluster, times, stalls)
     if form == "json":
         output.print_json(advise_output.to_data(answer))
     elif is_short:
@@ -157,3 +164,13 @@ def _rows(options: dict[str, Any], name: str) -> tuple[str, ...]:
     if not all(rows):
         raise InputError(f"--{name.replace('_', '-')}: a row's name is empty; give names such as broker,disk")
     return tuple(dict.fromkeys(rows))
+
+
+def _vouched(options: dict[str, Any]) -> set[FactName]:
+    known = [name.value for name in FactName]
+    names = [name.strip().lower() for given in options["assume"] for name in given.split(",")]
+    for name in names:
+        if name not in known:
+            hint = did_you_mean(name, known, listed_by="fencepost advise --help")
+            raise InputError(f"--assume {name}: there is no such fact; {hint}")
+    return set(map(FactName, names))

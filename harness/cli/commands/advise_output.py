@@ -9,6 +9,7 @@ from fencepost.harness.advice import words
 from fencepost.harness.advice.assessment import Advice
 from fencepost.harness.advice.consumers import consumer_lines
 from fencepost.harness.advice.data import advice_data
+from fencepost.harness.advice.fact_words import fact_lines, fact_notes
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.screen import WIDTH, Surroundings, screen
@@ -31,7 +32,12 @@ from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.program import runnable
 from fencepost.harness.text.words import joined
 from fencepost.histories.plurals import count
-from fencepost.model.configuration.checked import NoEffect
+from fencepost.model.configuration.checked import (
+    AboutDefaultReplicas,
+    EphemeralStorage,
+    NoEffect,
+    TooFewBrokersForGroups,
+)
 from fencepost.model.configuration.cluster.unmodelled import UNMODELLED, Reach
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS
 
@@ -43,7 +49,7 @@ _NARROWEST = 66
 class Answer:
     """The advice with its input. times: the factor by which the simulation shortened the cluster's times.
 
-    stalls: None if they were not measured. ephemeral: which logs are not on lasting storage.
+    stalls: None if they were not measured.
     """
 
     advice: Advice
@@ -51,7 +57,6 @@ class Answer:
     cluster: ClusterUnderTest
     times: int
     stalls: Stalls | None = None
-    ephemeral: Sequence[str] = ()
 
     @property
     def without_effect(self) -> list[str]:
@@ -61,7 +66,7 @@ class Answer:
     @property
     def summary(self) -> Summary:
         """What to do."""
-        return summary_of(self.advice, self.without_effect, self.ephemeral)
+        return summary_of(self.advice, self.without_effect)
 
     def first_sections(self) -> list[Section]:
         """Return the headline with the needed changes, and the gates."""
@@ -82,6 +87,8 @@ class Answer:
         )
         sections = [section for group in advice.groups for section in words.group_sections(group, self.times, advice)]
         sections += [partitions] if weak else []
+        if advice.deployment.facts:
+            sections.append(Section("The facts that the rows rest on", lines=fact_lines(advice.deployment)))
         consumers = consumer_lines(advice, self.asked.auto_offset_reset)
         sections.append(Section("When a consumer group loses its position", lines=consumers))
         if self.stalls is not None:
@@ -101,33 +108,33 @@ class Answer:
         )
 
 
-def as_shown(cluster: ClusterUnderTest, asked: RunOptions) -> ClusterUnderTest:
+def as_shown(answer: Answer) -> ClusterUnderTest:
     """Remove from the printed configuration what does not apply to the tables.
 
     The tables use the user's own seconds, the default producers are listed as an assumption, and given topics have
     their own replication factors.
     """
+    cluster, topics = answer.cluster, answer.asked.topics
     if not cluster.is_own:
         return cluster
-    unused = ["default.replication.factor"] if asked.topics and all(topic.replicas for topic in asked.topics) else []
+    has_new_topics = any(group.subject.has_new_topics for group in answer.advice.groups)
+    unused = [] if has_new_topics or not all(topic.replicas for topic in topics) else ["default.replication.factor"]
     return replace(
         cluster,
         times_divided_by=1,
         settings=tuple(one for one in cluster.settings if one.name not in unused and one.source != OWN_PRODUCERS),
-        surprises=tuple(line for line in cluster.surprises if not any(name in line for name in unused)),
+        surprises=tuple(line for line in cluster.surprises if not (unused and isinstance(line, AboutDefaultReplicas))),
     )
 
 
 def print_screen(answer: Answer) -> None:
     """Print the default answer. It is wrapped in a pipe too, because its table is."""
-    page, cluster, advice = Printer(), as_shown(answer.cluster, answer.asked), answer.advice
-    told = [*answer.without_effect, *answer.ephemeral]
-    warnings = [line for line in answer.asked.warnings if UNMODELLED[line.partition(":")[0]].reach is Reach.NOTHING]
-    notes = [
-        line
-        for line in (*cluster.surprises, *warnings, *answer.asked.notes)
-        if not line.startswith((*told, "no consumer group can work"))
-    ]
+    page, cluster, advice = Printer(), as_shown(answer), answer.advice
+    harmless = {name: does for name, does in answer.asked.may_decide.items() if UNMODELLED[name].reach is Reach.NOTHING}
+    remarks = (*cluster.surprises, *answer.asked._replace(may_decide=harmless).warnings, *answer.asked.notes)
+    # The numbered changes have these kinds.
+    notes = [line for line in remarks if not isinstance(line, NoEffect | EphemeralStorage | TooFewBrokersForGroups)]
+    notes[:0] = fact_notes(advice.deployment)
     release = f"Kafka {advice.release.name}{'' if advice.release.source else ' (assumed; see --kafka-version)'}"
     replay = None if answer.directory is None else runnable(output.replay_line(str(answer.directory)))
     around = Surroundings(f"{release}, {cluster.nodes}", notes, replay, answer.times)
@@ -143,7 +150,7 @@ def print_text(answer: Answer) -> None:
     page = Printer()
     _print_sections(page, answer.first_sections(), is_first=True)
     page.line()
-    output.print_cluster(as_shown(answer.cluster, answer.asked), answer.asked.warnings)
+    output.print_cluster(as_shown(answer), answer.asked.warnings)
     output.print_detail(page, "assumed", words.assumptions(answer.advice))
     _print_sections(page, answer.sections())
     minimal = answer.minimal_failure()
@@ -174,7 +181,7 @@ def _print_sections(page: Printer, sections: Sequence[Section], is_first: bool =
 
 def print_markdown(answer: Answer) -> None:
     """Print the answer as Markdown."""
-    asked, cluster = answer.asked, as_shown(answer.cluster, answer.asked)
+    asked, cluster = answer.asked, as_shown(answer)
     given = [
         *cluster.lines(),
         *cluster.surprises,

@@ -21,10 +21,10 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
 
 
 @pytest.fixture
-def advise(command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Advise:
-    """The command with the key scenarios of some rows, on a file with these properties. Random runs are stubs."""
+def advise_files(command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Advise:
+    """The command with the key scenarios of some rows. Random runs are stubs."""
 
-    def call(rows: str, *options: object, changes: bool = False, **properties: str) -> tuple[int, str, str]:
+    def call(rows: str, *options: object, changes: bool = False) -> tuple[int, str, str]:
         def some(layout: Layout, only_key: bool = False) -> dict[str, list[Scenario]]:
             return {name: listed for name, listed in scenarios(layout, True).items() if name in rows.split(",")}
 
@@ -33,21 +33,19 @@ def advise(command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) ->
         monkeypatch.setattr(improvements, "possible_changes", possible_changes if changes else lambda *_: [])
         if "random" not in rows:
             monkeypatch.setattr(simulator, "check_run", lambda _: FailureOutcome(Evidence({"runs": 1})))
+        return command("advise", "--jobs", 1, "--seeds", 1, "--budget", 0, "--store", tmp_path / "store", *options)
+
+    return call
+
+
+@pytest.fixture
+def advise(advise_files: Advise, tmp_path: Path) -> Advise:
+    """The same, on a broker's file with these properties."""
+
+    def call(rows: str, *options: object, changes: bool = False, **properties: str) -> tuple[int, str, str]:
+        properties = {"log_dirs": "/var/lib/kafka", **properties}
         path = tmp_path / "server.properties"
         path.write_text("".join(f"{name}={value}\n" for name, value in cluster(**properties).properties.items()))
-        return command(
-            "advise",
-            "--server-properties",
-            path,
-            "--jobs",
-            1,
-            "--seeds",
-            1,
-            "--budget",
-            0,
-            "--store",
-            tmp_path / "store",
-            *options,
-        )
+        return advise_files(rows, "--server-properties", path, *options, changes=changes)
 
     return call

@@ -415,6 +415,7 @@ def test_the_header_and_the_changes_are_about_the_given_topics(advise: Advise, t
             "--verbose",
             changes=True,
             default_replication_factor="1",
+            auto_create_topics_enable="false",
         )[1].split()
     )
     assert [part for part in ("default.replication.factor", "divided by", "sometimes 1 or 0") if part in text] == []

@@ -222,8 +222,8 @@ def test_large_files_are_refused(write, monkeypatch):
 
 @pytest.mark.parametrize(
     ("directory", "is_ephemeral", "is_noted"),
-    [("/dev/shm/k", True, True), ("/tmp/k", False, True), ("/tmpk", False, False)],
+    [("/dev/shm/k", True, True), ("/tmp/k", True, True), ("/tmpk", False, False)],
 )
 def test_log_directories_of_a_host(write, directory, is_ephemeral, is_noted):
     asked = read(write(f"broker.id=1\nzookeeper.connect=localhost:1\nlog.dirs=/srv/k,{directory}\n"))
-    assert (asked.is_ephemeral, has_note(asked, "tmpfs")) == (is_ephemeral, is_noted)
+    assert (asked.is_ephemeral, has_note(asked, directory + ")")) == (is_ephemeral, is_noted)

@@ -1,10 +1,18 @@
 """`advise --bootstrap-server`: what is read of a running cluster, with which requests, and what stops it."""
 
 import pytest
-from answering_broker import API_VERSIONS, DESCRIBE_CONFIGS, DESCRIBE_QUORUM, METADATA, answering_broker
+from answering_broker import (
+    API_VERSIONS,
+    DESCRIBE_CONFIGS,
+    DESCRIBE_QUORUM,
+    LIST_REASSIGNMENTS,
+    METADATA,
+    answering_broker,
+)
 from cluster_forms import SECRET, has_note, refusal, summary, writer
 from command_line import spec_of
 
+from fencepost.harness.advice.deployment import deployment_of
 from fencepost.harness.cluster_files.live import read_running_cluster
 from fencepost.histories.errors import InputError
 
@@ -44,7 +52,7 @@ def test_the_cluster_is_read_with_read_requests_only(broker):
         ("shrunk-isr", "__consumer_offsets", (0,)),
     ]
     assert (asked.notes, SECRET in repr(asked)) == ((), False)
-    assert broker.keys == {API_VERSIONS, METADATA, DESCRIBE_CONFIGS, DESCRIBE_QUORUM}
+    assert broker.keys == {API_VERSIONS, METADATA, DESCRIBE_CONFIGS, DESCRIBE_QUORUM, LIST_REASSIGNMENTS}
     assert not any(one.allow_auto_topic_creation or one.topics for one in broker.requests if one.API_KEY == METADATA)
 
 
@@ -108,3 +116,15 @@ def test_options_that_do_not_fit_are_refused_before_any_request(broker, tmp_path
     assert "seems to be JSON" in refusal(*live, "--command-config", writer(tmp_path)('{"a": 1}', "other"))
     assert "must be HOST:PORT" in refusal("--bootstrap-server", "127.0.0.1")
     assert broker.keys == set()
+
+
+@pytest.mark.parametrize(
+    ("removing", "error", "holds", "source"),
+    [({}, 0, True, "cluster"), ({"bills": [3]}, 0, False, "cluster"), ({}, CLUSTER_AUTHORIZATION_FAILED, None, "none")],
+)
+def test_reassignments_are_asked_for(broker, removing, error, holds, source):
+    broker.removing, broker.errors = removing, {"reassignments": error}
+    asked = read(broker)
+    fact = deployment_of(asked.configuration.description, asked.spec).facts[-1]
+    assert (fact.name, fact.holds, fact.source) == ("no-reassignment", holds, source)
+    assert asked.topics[0].placement[0].target == ((1,) if removing else ())

@@ -1,0 +1,80 @@
+"""Which rows rely on which facts. A row is not passed if it relies on one that is false or has no source."""
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from fencepost.checkers.core.decision import VALID
+from fencepost.harness.advice.deployment import Deployment
+from fencepost.harness.advice.rows import LOSING_DISKS, LOSING_POWER, RANDOM, ROWS
+from fencepost.harness.advice.table import RowResult, Table
+from fencepost.harness.cluster_files.facts import FactName
+
+#: Row -> the rows in which the same nodes lose their disks. Other rows that stop nodes have no such counterpart.
+_WITH_DISK_LOSS = {
+    "rolling-restart": ("disk", "controller-disk"),
+    "broker": ("disk",),
+    "power": ("disk",),
+    "controller": ("controller-disk",),
+    "rack": ("rack-disks",),
+    **dict.fromkeys(
+        (
+            "crash-during-maintenance",
+            "power-during-maintenance",
+            "disk-during-maintenance",
+            "two-nodes",
+            "two-nodes-power",
+        ),
+        ("two-nodes-disk",),
+    ),
+}
+#: These rows stop no node, or already include the loss of its disk.
+_AS_SIMULATED = ("isolation", "log-dir", "disk", "controller-disk", "rack-disks", "two-nodes-disk")
+#: The rows in which ZooKeeper servers stop. Operators restart them too in a full restart.
+_STOPPING_ZOOKEEPER = frozenset(
+    (
+        "rolling-restart",
+        "controller",
+        "rack",
+        "two-nodes",
+        "two-nodes-power",
+        "rack-during-maintenance",
+        "full-restart",
+        "power-everywhere",
+        RANDOM,
+    )
+)
+#: The rows that need not hit the machine of a broker.
+_NOT_OF_BROKERS = ("controller", "controller-disk", RANDOM)
+#: If one of these is false, what follows from that is simulated too: the brokers' defaults, or the end of the move.
+SIMULATED_IF_FALSE = (FactName.NO_OTHER_TOPICS, FactName.NO_REASSIGNMENT)
+#: A fact -> the row whose failure is simulated on a whole machine if the fact is false.
+MACHINE_ROWS = {FactName.MACHINES: "power", FactName.DISKS: "disk"}
+
+
+def relying_rows(name: FactName, table: Table) -> Collection[str]:
+    """The rows that rely on a fact. A row does not need lasting storage if the loss of those disks is survived."""
+    if name in (FactName.STORAGE, FactName.ZOOKEEPER_STORAGE):
+        stopping = ROWS if name is FactName.STORAGE else _STOPPING_ZOOKEEPER
+        return {row for row in stopping if row not in _AS_SIMULATED and not _survives_disk_loss(row, table)}
+    return {FactName.MACHINES: LOSING_POWER, FactName.DISKS: LOSING_DISKS}.get(name, ROWS)
+
+
+def _survives_disk_loss(row: str, table: Table) -> bool:
+    return row in _WITH_DISK_LOSS and all(one in table and table[one].verdict == VALID for one in _WITH_DISK_LOSS[row])
+
+
+def with_facts(table: Table, deployment: Deployment, of_machines: Table) -> dict[str, RowResult]:
+    """The table with a gap in each row that lacks a fact. of_machines: the failures of whole machines, by row."""
+    rows = dict(table)
+    for name in FactName:
+        failing = [fact for fact in deployment.failing(name) if fact.holds is None or name not in SIMULATED_IF_FALSE]
+        whole = of_machines.get(MACHINE_ROWS.get(name, ""))
+        for row in rows.keys() & relying_rows(name, table):
+            is_own_row = whole is not None and row == MACHINE_ROWS[name]
+            # The other rows include the failure of one machine, so they are at least as bad.
+            if whole is not None and (is_own_row or (failing and row not in _NOT_OF_BROKERS)):
+                rows[row] = replace(rows[row], outcomes=(*rows[row].outcomes, *whole.outcomes))
+            lacking = [fact for fact in failing if fact.holds is None or not is_own_row]
+            if lacking:
+                rows[row] = rows[row].with_caveat(f"it needs the fact {name}, but {lacking[0].words}")
+    return rows

@@ -1,0 +1,91 @@
+"""What must be true of a deployment for its simulation to count, and how that is known."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+from fencepost.harness.text.words import joined
+
+#: Stands for the names of the nodes in `Fact.finding`.
+NODES = "{nodes}"
+
+
+class FactName(StrEnum):
+    """The facts, by their names for `--assume`, the gravest first."""
+
+    ENSEMBLE = "one-ensemble"
+    STORAGE = "lasting-storage"
+    ZOOKEEPER_STORAGE = "lasting-zookeeper-storage"
+    MACHINES = "separate-machines"
+    DISKS = "separate-disks"
+    NO_OTHER_TOPICS = "no-other-topics"
+    NO_REASSIGNMENT = "no-reassignment"
+
+
+class Source(StrEnum):
+    """How a fact is known. A default is that of Kafka, a chart or a service, or one that our manual states."""
+
+    FILE = "file"
+    DEFAULT = "default"
+    CLUSTER = "cluster"
+    USER = "user"
+    NONE = "none"
+
+
+@dataclass(frozen=True, slots=True)
+class Fact:
+    """What the input shows of one fact, for some nodes or for all."""
+
+    name: FactName
+    source: Source
+    #: What was found, as a clause.
+    finding: str
+    #: Where it was found or is missing, such as "compose.yaml line 3".
+    origin: str = ""
+    #: None if the fact has no source.
+    holds: bool | None = True
+    #: What to do at `origin` if it does not hold, in the words of that file.
+    remedy: str = ""
+    #: It holds without proof, so every answer names it.
+    is_assumed: bool = False
+    #: The nodes that it is about.
+    nodes: tuple[str, ...] = ()
+
+    @property
+    def words(self) -> str:
+        """The finding with the names of its nodes."""
+        return self.finding.replace(NODES, joined(self.nodes)) if self.nodes else self.finding
+
+    def about(self, *nodes: str) -> "Fact":
+        """The same fact for these nodes."""
+        return replace(self, nodes=tuple(dict.fromkeys(nodes)))
+
+
+def shown(name: FactName, finding: str, origin: str) -> Fact:
+    """A fact that a file states."""
+    return Fact(name, Source.FILE, finding, origin)
+
+
+def assumed(name: FactName, finding: str, origin: str = "") -> Fact:
+    """A fact that the manual takes for granted with this kind of input."""
+    return Fact(name, Source.DEFAULT, finding, origin, is_assumed=True)
+
+
+def refuted(name: FactName, finding: str, origin: str, remedy: str) -> Fact:
+    """A fact that a file contradicts."""
+    return Fact(name, Source.FILE, finding, origin, holds=False, remedy=remedy)
+
+
+def without_source(name: FactName, finding: str, origin: str, remedy: str) -> Fact:
+    """A fact that the input neither shows nor contradicts."""
+    return Fact(name, Source.NONE, finding, origin, holds=None, remedy=remedy)
+
+
+def merged_facts(facts: Iterable[Fact]) -> list[Fact]:
+    """Join the facts that differ only in their nodes. Each keeps the origin of its first node."""
+    alike: dict[Fact, Fact] = {}
+    for fact in facts:
+        key = replace(fact, origin="", nodes=())
+        first = alike.get(key, fact)
+        alike[key] = first.about(*first.nodes, *fact.nodes)
+    return list(alike.values())
