@@ -13,6 +13,7 @@ from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -115,13 +116,22 @@ class Stalls(BaseChecker):
 
     def _without_faults(self, stall: _Stall) -> Iterator[_Stall]:
         """Yield the parts of a stall that lie between the faults. Some have a negative length."""
-        heal, from_us = self.state.faults.heal, stall.from_us
-        for fault in self.state.timeline.all(ev.Injected):
-            if fault.error is None:
-                yield _Stall(stall.what, from_us, min(stall.to_us, fault.time_us))
-                end_us = min(fault.time_us + fault.duration_us, stall.to_us if heal is None else heal.time_us)
-                from_us = stall.to_us if fault.remains else max(from_us, end_us + STALL_US)
+        from_us = stall.from_us
+        for begin_us, end_us in sorted(self._disturbances()):
+            yield _Stall(stall.what, from_us, min(stall.to_us, begin_us))
+            from_us = max(from_us, end_us + STALL_US)
         yield stall._replace(from_us=from_us)
+
+    def _disturbances(self) -> Iterator[tuple[int, int]]:
+        """Yield the beginning and the end of each fault, and of each broker's start after one."""
+        timeline, heal = self.state.timeline, self.state.faults.heal
+        for fault in timeline.all(ev.Injected):
+            if fault.error is None:
+                end_us = min(fault.time_us + fault.duration_us, FOREVER_US if heal is None else heal.time_us)
+                yield fault.time_us, FOREVER_US if fault.remains else end_us
+        for stop in timeline.all(ev.NodeStopped):
+            polls = timeline.later(stop.index, ev.BrokerPolled, node=stop.node)
+            yield stop.time_us, next((poll.time_us for poll in polls if poll.error is None), stop.time_us)
 
 
 def _length_us(stall: _Stall) -> int:
