@@ -29,6 +29,7 @@ class Violation:
     node: the node that broke the rule, if there is one.
     key: the affected topic-partition, group, topic or resource.
     records: the first records of an application that it concerns: `<batch>#<place>`, or the hash of an id or a key.
+    flaw: the part of the message that names a known flaw of Kafka as the cause, if any.
     """
 
     rule: str
@@ -38,6 +39,7 @@ class Violation:
     node: int | None = None
     key: str | None = None
     records: tuple[str, ...] = ()
+    flaw: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -34,12 +34,10 @@ def is_read_committed(event: Event) -> bool:
     return isinstance(event, ev.Read | ev.Txn) and event.isolation_level == ev.READ_COMMITTED
 
 
-def setting_that_permits_loss(header: Header, acks: int) -> str | None:
-    """Return the setting as `name=value`, or None if there is none. acks: that of the lost record's write."""
+def weak_settings(header: Header, acks: int) -> list[str]:
+    """Return the settings, as `name=value`, with which a failover can lose a record that was written with `acks`."""
     if acks >= 0:
-        return f"acks={acks}"
+        return [f"acks={acks}"]
     settings = {**header.properties, **header.topic_config}
-    for name, weak in (("unclean.leader.election.enable", "true"), ("min.insync.replicas", "1")):
-        if str(settings.get(name, "")).lower() == weak:
-            return f"{name}={weak}"
-    return None
+    weak = {"unclean.leader.election.enable": "true", "min.insync.replicas": "1"}
+    return [f"{name}={value}" for name, value in weak.items() if str(settings.get(name, "")).lower() == value]

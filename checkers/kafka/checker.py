@@ -151,7 +151,8 @@ class BaseChecker(Consumer):
         message = _sentences(decision.before, message, cause.explanation, decision.after)
         place = event.time_us, event.node if node is None else node, event.key if key is None else key
         if decision.reason is None:
-            self.violations.append(Violation(rule.name, message, events, *place, tuple(records)))
+            flaw = cause.explanation if cause.is_flaw else ""
+            self.violations.append(Violation(rule.name, message, events, *place, tuple(records), flaw=flaw))
         else:
             self.excused.append(Excuse(rule.name, decision.reason.name, message, events, *place))
 

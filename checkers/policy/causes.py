@@ -104,12 +104,14 @@ class Cause(NamedTuple):
     reason: the limit of Kafka's promises that explains it, if any.
     explanation: for the message. events: the indexes of the events that show the cause.
     setting: the setting that permits it, as `name=value`, if any.
+    is_flaw: the explanation names a known flaw of Kafka, whose preconditions are in the history.
     """
 
     reason: Reason | None = None
     explanation: str = ""
     events: tuple[int, ...] = ()
     setting: str | None = None
+    is_flaw: bool = False
 
 
 NO_CAUSE = Cause()

@@ -24,6 +24,7 @@ from fencepost.harness.analysis.sentences import fenced_requests
 from fencepost.harness.analysis.skips import skipped_faults
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.fingerprint import written_by
+from fencepost.harness.runs.known_flaws import confirm_flaws
 from fencepost.harness.runs.online_checker import OnlineChecker
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -275,7 +276,16 @@ def _result(
         away=partial(_downtime, execution.header, events),
         stopped_at=len(events) if checker is not None and checker.failed else None,
     )
-    return finish(make, execution.header, events, gaps, results=results, watch=watch)
+    result = finish(make, execution.header, events, gaps, results=results, watch=watch)
+    confirm_flaws(execution.spec, result.results, _passes)
+    return result
+
+
+def _passes(spec: "RunSpec") -> bool:
+    execution = _begin(spec, is_one_of_many=True)
+    if _drive(execution) is not None:
+        return False
+    return bool(finish(partial(RunResult, spec), execution.header, execution.recorder.events))
 
 
 def _downtime(header: Header, events: "Sequence[Event]") -> OutageStats:

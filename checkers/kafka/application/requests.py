@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.checkers.core.observations import NEVER, setting_that_permits_loss
+from fencepost.checkers.core.observations import NEVER, weak_settings
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Log, Partition, Read, Reader, Send, Sequenced
@@ -293,7 +293,9 @@ class ApplicationReader(Reader):
         end_offset = NEVER if send.offset is None else send.offset + len(send.records)
         later = (one for one in partition.leaders if isinstance(one, ev.LeaderStart) and one.index > send.sent.index)
         leader = next((one for one in later if one.end_offset < end_offset), None)
-        setting = setting_that_permits_loss(self.header, send.acks) if leader or send.acks != ACKS_ALL else None
+        # With acks=1, a deposed leader can acknowledge a record after its successor has started.
+        is_exposed = leader is not None or send.acks == 0 or (send.acks == 1 and len(partition.leaders) > 1)
+        setting = next(iter(weak_settings(self.header, send.acks)), None) if is_exposed else None
         if leader is not None and send.acks == ACKS_ALL and len(leader.replicas) == 1:
             setting = "replication.factor=1"
         elif leader is not None and setting is None and leader.min_isr == 1:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described, references
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
-from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -167,7 +167,7 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
         return Damage(what, blame, send.promise, (*other.events, *send.events), partition.key, records=records)
     if isinstance(leader, ev.LeaderStart | ev.LeaderSeen):
         what += f". Broker {leader.node} became the leader in epoch {leader.leader_epoch} at {seconds(leader.time_us)}"
-    setting = cause.setting or (None if send.acks == ACKS_ALL else f"acks={send.acks}")
+    setting = cause.setting or (None if send.acks == ACKS_ALL or cause == NO_CAUSE else f"acks={send.acks}")
     blame = Party.CLUSTER.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
     others = (*send.events, *(() if leader is None else (leader.index,)))
     node = None if leader is None else leader.node

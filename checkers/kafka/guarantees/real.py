@@ -8,11 +8,12 @@ An unclean election that an administrator requested may lose the records that ar
 from itertools import pairwise
 
 from fencepost.checkers.core.claims import Count
-from fencepost.checkers.core.observations import NEVER, setting_that_permits_loss
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
 from fencepost.checkers.policy.causes import DELETED_TOPIC, Cause
+from fencepost.checkers.state.failovers import setting_behind_loss
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
@@ -101,15 +102,18 @@ class RealReader(OperationReader):
         before = [one for one in partition.leaders if one.index < send.promise.index]
         epoch = max((one.leader_epoch for one in before), default=-1)
         successor = next((one for one in partition.leaders if one.leader_epoch > epoch), None)
-        return self._cause(partition, send.sent.index, send.acks), successor
+        return self._cause(partition, send.sent, send.acks), successor
 
     def why_replaced(self, partition: Partition, *records: str) -> Cause:
-        sent = (send.sent.index for send in partition.sends if any(record in records for record in send.records))
-        return self._cause(partition, min(sent, default=0), ACKS_ALL)
+        sent = (send.sent for send in partition.sends if any(record in records for record in send.records))
+        return self._cause(partition, min(sent, default=None), ACKS_ALL)
 
-    def _cause(self, partition: Partition, sent: int, acks: int) -> Cause:
-        """Explain the loss of a record. sent: the index of the event that sent it."""
+    def _cause(self, partition: Partition, sent: Event | None, acks: int) -> Cause:
+        """Explain the loss of a record. sent: the event that sent it, if that is known."""
         for election in unclean_elections(self.state.timeline, partition.key):
-            if sent < election.end:
+            if sent is None or sent.index < election.end:
                 return election.cause
-        return Cause(setting=setting_that_permits_loss(self.header, acks))
+        sent_us = 0 if sent is None else sent.time_us
+        return Cause(
+            setting=setting_behind_loss(self.header, self.state.timeline, partition.key, acks=acks, sent_us=sent_us)
+        )

@@ -203,7 +203,8 @@ class SimulationReader(OperationReader):
             return loss.cause, loss.start.event
         start = next((one for one in ledger.starts if entry and one.follows(entry) and not one.holds(entry)), None)
         cause = NO_CAUSE
-        if send.acks != ACKS_ALL:
+        has_failed_over = start is not None or any(one.event.index > send.sent.index for one in ledger.starts[1:])
+        if send.acks == 0 or (send.acks == 1 and has_failed_over):
             cause = Cause(setting=f"acks={send.acks}") if send.acks in self.promised_acks else Cause(WEAK_ACKS)
         return cause, None if start is None else start.event
 

@@ -3,11 +3,12 @@
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.checkers.core.observations import NEVER, setting_that_permits_loss
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.failovers import setting_behind_loss
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import DEAD, State
@@ -120,8 +121,17 @@ def _real_loss(header: Header, state: SharedState, subject: Subject) -> Cause | 
         is_involved = key in involved or topic_of(key) in involved
         if is_involved and election.asked.index < subject.shown_by and _may_linger(state, subject, election.end):
             return election.cause
-    setting = setting_that_permits_loss(header, ev.ACKS_ALL)
-    return None if setting is None else Cause(explanation=f"With {setting}, a log may have lost records")
+    before = state.timeline.last(subject.since + 1, ev.TransactionalOperation)
+    since_us = 0 if before is None else before.time_us
+    for key in sorted({seen.key for seen in state.timeline.all(ev.LeaderSeen)}):
+        if key not in involved and topic_of(key) not in involved:
+            continue
+        setting = setting_behind_loss(
+            header, state.timeline, key, acks=ev.ACKS_ALL, sent_us=since_us, shown_by=subject.shown_by
+        )
+        if setting is not None:
+            return Cause(explanation=f"With {setting}, a failover of {key} may have lost records")
+    return None
 
 
 def _may_linger(state: SharedState, subject: Subject, end: int) -> bool:

@@ -6,48 +6,72 @@ the flaw.
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import chain, pairwise
+from itertools import chain, pairwise, product
 
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, PREPARED, TransactionLogs
 from fencepost.checkers.state.transaction_losses import Subject
 from fencepost.checkers.state.transactions import Transaction
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.fault_traits import Trait, has_trait
 
 _FLAW = "KAFKA-17754, a known flaw of transaction protocol version 1"
 _REMEDY = "Version 2 (KIP-890) fixes it; that needs brokers and clients of Kafka 4.0 or later"
+#: The shortest request timeout of real clients, unless the user sets one.
+_REQUEST_TIMEOUT_MS = 3_000
+_DELAYS = Trait.CUTS_LINKS | Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES | Trait.LOSES_PACKETS | Trait.PAUSES_PROCESS
 
 
 def known_flaw(state: SharedState, subject: Subject, is_real: bool) -> Cause | None:
     """Return the flaw as a cause if it can explain a finding about this subject.
 
-    A simulated run shows the delayed request, which must have acted on what the finding rests on. A real run
-    shows only that a producer used one epoch twice.
+    A simulated run shows the delayed request, which must have acted on what the finding rests on. A real run shows
+    only that a fault held up a transaction for so long that its client sent a request again.
     """
     old = [each for each in state.transactions.all if each.id in subject.ids and each.version == 1]
-    if is_real:
-        producers = [each.completion.producer for each in old]
-        is_reused = len(set(producers)) < len(producers)
-        return Cause(explanation=f"A delayed request can explain this: {_FLAW}. {_REMEDY}") if is_reused else None
     logs = state.transaction_logs
-    for late, what in chain(
-        _late_ends(logs, old), _late_appends(logs, old, state.transactions.writers), _late_offsets(logs, old)
-    ):
+    evidence: Iterator[tuple[Event, str]] = (
+        _resent_requests(state.timeline, old)
+        if is_real
+        else chain(
+            _late_ends(state, old), _late_appends(logs, old, state.transactions.writers), _late_offsets(logs, old)
+        )
+    )
+    for late, what in evidence:
         if subject.since <= late.index < min(subject.shown_by, max(subject.ids.values())):
-            words = f"This is {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}"
-            return Cause(explanation=words, events=(late.index,))
+            words = f"This fits {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}"
+            return Cause(explanation=words, events=(late.index,), is_flaw=True)
     return None
 
 
-def _late_ends(logs: TransactionLogs, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
+def _resent_requests(timeline: Timeline, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
+    """Yield the start of each transaction that the first copy of an earlier one's request can have reached."""
+    producer = timeline.header.producer_properties
+    timeout_us = int(producer.get("request.timeout.ms", _REQUEST_TIMEOUT_MS)) * 1_000
+    faults = [fault for fault in timeline.all(ev.Injected) if fault.error is None and has_trait(fault.f, _DELAYS)]
+    for slow, fault in product(transactions, faults):
+        from_us, end_us = max(slow.invocation.time_us, fault.time_us), fault.time_us + fault.duration_us
+        if end_us < from_us or slow.completion.time_us - from_us < timeout_us:
+            continue
+        # TCP doubles its pauses, so a retransmission can follow a fault by as long as the fault has lasted.
+        arrived_us = end_us + fault.duration_us + fault.latency_us
+        for each in transactions:
+            is_exposed = slow.completion.index < each.invocation.index and each.invocation.time_us < arrived_us
+            if is_exposed and each.completion.producer == slow.completion.producer:
+                yield each.invocation, f"a request of the {slow} had timed out in a fault, and could still arrive"
+
+
+def _late_ends(shared: SharedState, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
     """Yield the decisions that the running transaction had not asked for, but an earlier one in its epoch had."""
     asked: dict[tuple[str, str], set[str | None]] = {}
     for transaction in transactions:
         earlier = asked.setdefault((transaction.id, transaction.completion.producer), set())
         verdict = {"commit": COMMIT, "abort": ABORT}.get(transaction.completion.end or "")
-        for state in logs.states.get(transaction.id, ()):
+        for state in shared.transaction_logs.states.get(transaction.id, ()):
             event = state.event
             if (
                 state.why == "end"
@@ -55,9 +79,16 @@ def _late_ends(logs: TransactionLogs, transactions: Sequence[Transaction]) -> It
                 and state.producer_id == transaction.completion.producer_id
                 and transaction.invocation.index < event.index < _next_index(transactions, transaction)
                 and (event.time_us <= transaction.ending_us or PREPARED[state.name] != verdict)
+                and _was_requested(shared.timeline, event, PREPARED[state.name])
             ):
                 yield event, f"a delayed EndTxn of an earlier transaction ended the {transaction}"
         earlier.add(verdict)
+
+
+def _was_requested(timeline: Timeline, decision: Event, verdict: str) -> bool:
+    """Whether the coordinator wrote the decision for an EndTxn with that verdict, and not by its own mistake."""
+    request = timeline.last(decision.index, ev.TxnRequest, node=decision.node, key=decision.key)
+    return request is not None and request.api == ("commit" if verdict == COMMIT else "abort")
 
 
 def _next_index(transactions: Sequence[Transaction], transaction: Transaction) -> float:
@@ -90,7 +121,9 @@ def _late_appends(
         ):
             yield marker.event, f"a delayed marker of an earlier transaction ended the next one in {key}"
         for one, other in pairwise(records):
-            if writers.get(one.entry.record) is not writers.get(other.entry.record):
+            first, second = writers.get(one.entry.record), writers.get(other.entry.record)
+            # A missing marker joins two transactions too, but then the first one's batch was on time.
+            if first is not None and first is not second and first.ending_us <= one.event.time_us:
                 yield other.event, f"a delayed batch joined the next transaction in {key}"
     for record in logs.appended.values():
         writer = writers.get(record.entry.record)

@@ -48,19 +48,38 @@ def test_a_log_that_ends_early_proves_a_loss_only_with_a_later_record() -> None:
 def test_acks_1_counts_where_the_user_configured_it_and_is_named() -> None:
     for header, rules in (({}, []), ({"producer_properties": {"acks": "1"}}, ["NoAckedRecordLost"])):
         history = ClientHistory(**header)
+        history.leads(1, 0)
         history.produce("a", 0, acks=1, idempotent=False)
+        history.leads(2, 1)
         history.produce("b", 0, acks=1, idempotent=False)
         history.final("b")
         assert list(history.broken()) == rules
     assert history.broken()["NoAckedRecordLost"].startswith("The setting acks=1 permits this loss.")
 
 
-def test_a_setting_that_permits_unclean_elections_is_named() -> None:
-    history = ClientHistory(topic_config={"unclean.leader.election.enable": "true"})
-    history.produce("a", 0)
+@pytest.mark.parametrize(
+    ("setting", "next_leader", "is_killed", "is_named"),
+    [
+        ("unclean.leader.election.enable=true", 2, False, True),
+        ("unclean.leader.election.enable=true", 1, True, False),
+        ("min.insync.replicas=1", 1, True, True),
+        ("min.insync.replicas=1", 1, False, False),
+        ("min.insync.replicas=1", 2, False, False),
+        ("acks=1", 1, False, False),
+    ],
+)
+def test_a_setting_is_named_only_after_its_kind_of_failover(setting, next_leader, is_killed, is_named) -> None:
+    settings = dict([setting.split("=")])
+    history = ClientHistory(topic_config=settings, producer_properties=settings)
+    history.leads(1, 0)
+    history.produce("a", 0, acks=int(settings.get("acks", -1)))
+    if is_killed:
+        history.recorder.observe(history.now_us, "node-stopped", 1, None, {"how": "kill"}, None, None)
+    history.leads(next_leader, 1)
     history.produce("b", 0)
     history.final("b")
-    assert "unclean.leader.election.enable=true permits" in history.broken()["NoAckedRecordLost"]
+    message = history.broken()["NoAckedRecordLost"]
+    assert (f"{setting} permits" in message, "Set acks" in message) == (is_named, False)
 
 
 def test_losses_after_a_requested_unclean_election_are_expected() -> None:

@@ -292,6 +292,8 @@ def produce(history: Cluster, record: str, copies: int, **request: Any) -> None:
         history.writes(1, 0, record, role="leader")
         history.truncates(1, offset, 0)
     history.completes("produce", KEY, OK, {**value, "base_offset": offset}, 1, leader_epoch=0)
+    if not copies:
+        history.leads(1, 0, (1, 2, 3), offset)
 
 
 def with_clients(bug: str | None, tolerated: Callable[[Cluster], None], wrong: Callable[[Cluster], None]):

@@ -249,6 +249,8 @@ def test_reads_are_checked_after_an_expected_loss_with_weak_acks(polled: str, fo
     history.writes(1, 0, "b", role="leader")
     history.ends_produce("b", 1, acks=1)
     history.truncates(1, 1, 0)
+    assert history.reasons() == [], "no setting lets a running leader lose a record"
+    history.leads(1, 0, (1, 2, 3), 1)
     history.produces("c")
     history.polls(*[("ac".index(record), record) for record in reversed(polled)])
     assert (history.reasons(), history.found()) == (["weak-acks"], found)

@@ -10,6 +10,7 @@ from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_losses import Subject
+from fencepost.harness.runs import known_flaws
 from fencepost.harness.runs.run import run
 from fencepost.harness.schedules.bug_reproductions import bug_reproduction
 
@@ -18,7 +19,14 @@ from fencepost.harness.schedules.bug_reproductions import bug_reproduction
 def test_only_a_delayed_request_is_the_known_flaw(bug_id, is_named):
     results = run(bug_reproduction(bug_id).run).results
     messages = [violation.message for result in results for violation in result.violations]
-    assert {"This is KAFKA-17754" in message for message in messages} == {is_named}
+    assert {"KAFKA-17754" in message for message in messages} == {is_named}
+    assert {"which repairs that flaw" in message for message in messages} == {is_named}
+
+
+def test_the_flaw_is_not_named_if_the_run_also_fails_with_it_repaired(monkeypatch):
+    monkeypatch.setattr(known_flaws, "with_epoch_per_transaction", list)
+    results = run(bug_reproduction("KAFKA-17754").run).results
+    assert {"KAFKA-17754" in violation.message for result in results for violation in result.violations} == {False}
 
 
 def test_the_flaw_explains_nothing_that_begins_after_the_delayed_request():

@@ -101,14 +101,27 @@ def test_reads_agree_on_each_offset_of_a_partition_with_markers(history, polled,
     assert ([each.rule for each in result.violations][:1], result.gaps) == (broken, [])
 
 
-@pytest.mark.parametrize("version", [1, 2])
-def test_a_violation_under_version_1_names_the_known_flaw(version):
-    history = TransactionHistory()
-    for outcome, send in (("fail", X), ("ok", Y)):
-        history.txn(outcome, send, epochs={"transaction_version": version})
+@pytest.mark.parametrize(
+    ("version", "fault", "stall_s", "pause_s", "is_named"),
+    [
+        (1, "hold", 4, 0, True),
+        (2, "hold", 4, 0, False),
+        (1, "clock-skew", 4, 0, False),
+        (1, "hold", 0, 0, False),
+        (1, "hold", 4, 20, False),
+    ],
+)
+def test_the_known_flaw_is_named_only_soon_after_a_resent_request(version, fault, stall_s, pause_s, is_named):
+    history, epochs = TransactionHistory(), {"transaction_version": version}
+    first = history.begin()
+    history.recorder.fault(history.tick(), fault, 1, {"nodes": [1], "duration_us": 5_000_000})
+    history.now_us += stall_s * 1_000_000
+    history.end(first, "fail", X, epochs=epochs)
+    history.now_us += pause_s * 1_000_000
+    history.txn("ok", Y, epochs=epochs)
     history.final_read("b-0", {})
     (violation,) = result_of(REAL, history.events, TransactionReads).violations
-    assert ("KAFKA-17754" in violation.message) == (version == 1)
+    assert ("KAFKA-17754" in violation.message) == is_named
 
 
 def test_a_run_without_a_commit_or_a_committed_read_is_no_evidence(history):

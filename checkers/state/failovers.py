@@ -1,0 +1,79 @@
+"""The changes of leaders that polls of a real cluster have shown, and the losses that a setting permits in them.
+
+No setting lets a running leader lose a record. Polls miss brief states, so a setting can be the cause and not be named.
+"""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from fencepost.checkers.core.observations import NEVER, weak_settings
+from fencepost.checkers.state.timeline import Timeline
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
+
+#: How long a former leader that stays in the ISR may go on acknowledging writes.
+_HANDOVER_US = 2_000_000
+
+
+class _Failover(NamedTuple):
+    """A partition got another leader, or its leader was restarted.
+
+    before: each broker's last report of the former leader.
+    after: the first report of the new one.
+    has_stopped: the former leader's process had ended.
+    """
+
+    before: list[ev.LeaderSeen]
+    after: ev.LeaderSeen
+    has_stopped: bool
+
+    @property
+    def exposed_settings(self) -> dict[str, bool]:
+        """For each setting, whether this failover is of the kind in which it loses records."""
+        return {
+            "acks=1": True,
+            "unclean.leader.election.enable=true": any(self.after.node not in seen.isr for seen in self.before),
+            "min.insync.replicas=1": self.has_stopped and any(len(seen.isr) == 1 for seen in self.before),
+        }
+
+
+def setting_behind_loss(
+    header: Header, timeline: Timeline, partition: str, *, acks: int, sent_us: int, shown_by: int = NEVER
+) -> str | None:
+    """Return the setting, as `name=value`, that let a failover of this partition lose a record; or None.
+
+    acks, sent_us: of the record's write.
+    shown_by: the index of an event by which the record was lost.
+    """
+    if acks == 0:
+        return "acks=0"
+    for failover in _failovers(timeline, partition):
+        later = timeline.later(failover.after.index - 1, ev.LeaderSeen, key=partition)
+        in_sync = (one for one in later if one.leader_epoch >= failover.after.leader_epoch and _is_in_sync(one))
+        over_us = next((one.time_us + _HANDOVER_US for one in in_sync), NEVER)
+        if sent_us < over_us and min(seen.index for seen in failover.before) < shown_by:
+            for setting in weak_settings(header, acks):
+                if failover.exposed_settings[setting]:
+                    return setting
+    return None
+
+
+def _is_in_sync(seen: ev.LeaderSeen) -> bool:
+    return {*seen.replicas} <= {*seen.isr}
+
+
+def _failovers(timeline: Timeline, partition: str) -> Iterator[_Failover]:
+    reports: dict[int, ev.LeaderSeen] = {}
+    first: ev.LeaderSeen | None = None
+    for seen in timeline.all(ev.LeaderSeen, key=partition):
+        if first is None or seen.topic_id != first.topic_id:
+            first, reports = seen, {}
+        elif seen.leader_epoch < first.leader_epoch:
+            continue
+        elif (seen.leader_epoch, seen.node) != (first.leader_epoch, first.node):
+            stop = timeline.following(first, ev.NodeStopped)
+            has_stopped = stop is not None and stop.index < seen.index
+            if has_stopped or seen.node != first.node:
+                yield _Failover(list(reports.values()), seen, has_stopped)
+            first, reports = seen, {}
+        reports[seen.told_by] = seen
