@@ -154,7 +154,8 @@ _FLAWS = (
     _Flaw(
         "ELR-REMOVED-REPLICA",
         "kraft",
-        "a partition that is reassigned to fewer replicas than min.insync.replicas stays offline after a crash",
+        "a partition that is reassigned to fewer replicas than min.insync.replicas stays offline after a crash, and "
+        "loses its records if a removed replica is added again",
         _has_elr,
         (4, 0),
         seen=((4, 4),),

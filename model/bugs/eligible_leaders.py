@@ -94,7 +94,8 @@ BUGS: tuple[KnownBug, ...] = (
         "ELR-REMOVED-REPLICA",
         "kraft",
         "A replica that a reassignment has removed stays an eligible leader replica. If the last member of the ISR "
-        "then crashes, the partition waits for that replica and never has a leader again.",
+        "then crashes, the partition waits for that replica. If it is assigned again, it is elected with an empty "
+        "log, and all records are lost.",
         "PartitionChangeBuilder.maybePopulateTargetElr and canElectLastKnownLeader",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
         (RemovedReplicaIsEligible,),

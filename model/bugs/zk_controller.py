@@ -193,7 +193,7 @@ BUGS: tuple[KnownBug, ...] = (
         "Changing a reassignment in progress can leave a partition leaderless. The controller stops a leader that only "
         "the old reassignment added. It elects the next one when the new replicas are in the ISR, which needs a "
         "leader. If the stopped replica was the only ISR member, it is deleted with its acknowledged records.",
-        "KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9, from reading the source",
+        "KAFKA-14808; KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9",
         ("LeaderBoundedTime", "IsrEventuallyConverges"),
         (LeavesPartitionLeaderless,),
     ),

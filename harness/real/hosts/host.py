@@ -50,7 +50,7 @@ class Host:
         self.log = work / f"{self.node_id}.log"
         self._endpoint = endpoint
         self._process: subprocess.Popen[bytes] | None = None
-        self._paused = False
+        self.is_paused = False
 
     # --- the server's process -----------------------------------------------------------------------------------------
 
@@ -90,7 +90,7 @@ class Host:
 
     def kill(self) -> None:
         """Send SIGKILL and wait until the process is gone. Its files stay."""
-        self._paused = False
+        self.is_paused = False
         self._signal(signal.SIGKILL)
         if self._process is not None:
             self._process.wait()
@@ -107,11 +107,11 @@ class Host:
     def pause(self) -> None:
         """Send SIGSTOP."""
         self._signal(signal.SIGSTOP)
-        self._paused = True
+        self.is_paused = True
 
     def resume(self) -> bool:
         """Send SIGCONT. Return whether the process was paused."""
-        was_paused, self._paused = self._paused, False
+        was_paused, self.is_paused = self.is_paused, False
         self._signal(signal.SIGCONT)
         return was_paused
 

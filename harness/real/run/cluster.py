@@ -219,6 +219,11 @@ class RealCluster:
         """Return whether the node's process is alive. Clients always are."""
         return node_id in self.client_ids or self.host(node_id).is_running
 
+    def is_working(self, node_id: int) -> bool:
+        """Return whether a server's process is alive, and neither paused nor shutting down."""
+        host = self.host(node_id)
+        return host.is_running and not host.is_paused and node_id not in self._terminated
+
     def start_node(self, node_id: int) -> None:
         if node_id in self.client_ids or self.host(node_id).is_running:
             return

@@ -75,6 +75,7 @@ def test_every_example_says_what_it_is_about() -> None:
         "changed-minimum",
         "changed-reassignment",
         "removed-replica",
+        "returned-replica",
         "forgotten-disk-error",
         "interrupted-synchronisation",
         "kip-101",

@@ -17,6 +17,7 @@ from kafka.admin import (
 )
 from kafka.errors import for_code
 from kafka.protocol.admin import DescribeConfigsRequest
+from kafka.protocol.metadata import MetadataRequest
 
 from fencepost.harness.real.kafka.clients.consumer import parse_partition
 from fencepost.harness.real.kafka.connection.connector import Connector, send
@@ -68,6 +69,16 @@ class AdminOperations:
             if error in _OUTDATED:
                 self.close()
             raise RequestFailed(error) from None
+
+    def connect_to(self, broker: int) -> None:
+        """Send the next requests to this broker if it answers. The library would keep to one that has stopped."""
+        for _ in range(2):  # the first attempt may use a connection to the broker's former process
+            try:
+                send(self.client, MetadataRequest(topics=[], allow_auto_topic_creation=False), broker)
+                self.client._controller_id = broker
+                return
+            except FAILURES:
+                self.close()
 
     @property
     def client(self) -> KafkaAdminClient:

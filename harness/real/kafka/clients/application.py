@@ -111,6 +111,10 @@ class Application:
             if part is not None:
                 part.close()
 
+    def administer_through(self, broker: int) -> None:
+        """Send the next admin requests to this broker if it answers."""
+        self._admin.connect_to(broker)
+
     def do(self, operation: dict[str, Any]) -> str | None:
         """Run one operation. Return its error, or None if it succeeded.
 

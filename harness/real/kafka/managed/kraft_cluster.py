@@ -124,7 +124,7 @@ class KafkaCluster(ObservedCluster):
         self.observer = Observer(
             self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC), self.on_zookeeper, voters
         )
-        self.operators = Operators(self.connector, clock, self.recorder)
+        self.operators = Operators(self.connector, clock, self.recorder, self.serving_broker)
 
     @property
     def servers(self) -> tuple[int, ...]:

@@ -2,6 +2,7 @@
 
 import queue
 import threading
+from collections.abc import Callable
 from typing import Any
 
 from fencepost.checkers.kafka.black_box.returns import absences
@@ -20,9 +21,18 @@ class Operators:
     """Sends the admin requests of a schedule, one at a time, in its own thread.
 
     Such a fault counts as injected only once the cluster has answered it without an error.
+
+    choose_broker: returns the broker for the next request, or None to leave that to the library.
     """
 
-    def __init__(self, connector: Connector, clock: WallClock, recorder: WallRecorder) -> None:
+    def __init__(
+        self,
+        connector: Connector,
+        clock: WallClock,
+        recorder: WallRecorder,
+        choose_broker: Callable[[], int | None] = lambda: None,
+    ) -> None:
+        self._choose_broker = choose_broker
         self._stopping = threading.Event()
         self._application = Application(OPERATORS_PROCESS, 1, connector.patient(), clock, recorder, self._stopping)
         self._recorder = recorder
@@ -54,6 +64,8 @@ class Operators:
         try:
             while (entry := self._queue.get()) is not None and not self._stopping.is_set():
                 operation, fault = entry
+                if (broker := self._choose_broker()) is not None:
+                    self._application.administer_through(broker)
                 error = self._application.do(operation)
                 if fault is not None:
                     self._recorder.amend_fault(fault, error and f"the request ended with {error}")
@@ -84,6 +96,11 @@ class ObservedCluster(RealCluster):
         """Return the active controller that the brokers report. Deposed controllers are not known."""
         active = [] if self.observer.controller is None else [self.observer.controller]
         return {"active-controller": active, "raft-leader": active}
+
+    def serving_broker(self) -> int | None:
+        """Return a broker that runs and answers. In ZooKeeper mode it is the controller, because no other forwards."""
+        brokers = [broker for broker in self.brokers if not self.zookeepers or broker == self.observer.controller]
+        return next((broker for broker in brokers if self.is_working(broker) and self.observer.answers(broker)), None)
 
     def leaders_of(self, partition: str) -> list[int]:
         leader = self.observer.leaders.get(self._name(partition))

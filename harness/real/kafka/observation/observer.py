@@ -84,6 +84,10 @@ class Observer:
         except FAILURES:
             return
 
+    def answers(self, broker: int) -> bool:
+        """Return whether the broker answered its last poll."""
+        return broker in self._recorded and self._recorded[broker][0]
+
     def close(self) -> None:
         if self._client is not None:
             self._client.close()

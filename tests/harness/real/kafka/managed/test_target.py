@@ -173,6 +173,7 @@ _EXAMPLES = {
     "late-deletion": ((), "AcknowledgedMetadataWrite", "no client is known to have deleted it since"),
     "changed-minimum": ((), "EventuallyWriteAcked", _UNWRITTEN),
     "removed-replica": ((), "EventuallyWriteAcked", _UNWRITTEN),
+    "returned-replica": (("--controllers", "1", "--rate", "20"), "NoAckedRecordLost", "orders-0"),
     "changed-reassignment": (("--brokers", "4"), "EventuallyWriteAcked", _UNWRITTEN),
     "late-proposal": (("--brokers", "4", "--rate", "40"), "NoAckedRecordLost", "orders-0"),
     "late-metadata": (("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
@@ -192,6 +193,13 @@ def test_an_example_shows_a_flaw_of_a_release(tmp_path: Path, schedule: str) -> 
     report = _run(tmp_path, "--schedule", schedule, *arguments)
     assert {violation["rule"] for violation in report["violations"]} - {"IsrEventuallyConverges"} == {rule}
     assert any(message in violation["message"] for violation in report["violations"])
+
+
+@pytest.mark.conformance
+@pytest.mark.exhaustive
+def test_a_returned_replica_loses_nothing_if_the_minimum_was_lowered_first(tmp_path: Path) -> None:
+    arguments = (*_EXAMPLES["returned-replica"][0], "--topic-config", "min.insync.replicas=1")
+    assert _run(tmp_path, "--schedule", "returned-replica", *arguments)["verdict"] == "valid"
 
 
 @pytest.mark.conformance
