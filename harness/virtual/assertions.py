@@ -99,7 +99,7 @@ def _report(on_failure: Callable[[str], None], text: str, stack: Iterable[tuple[
 
 def assertion_after(frame: FrameType, line: int) -> str | None:
     """Return FILE:LINE of the first statement after this line that asserts, or calls a test's function that does."""
-    if not _is_of_a_test(frame.f_globals):
+    if not is_of_a_test(frame.f_globals):
         return None
     code, names = frame.f_code, {**frame.f_globals, **frame.f_locals}
     offset = code.co_firstlineno - 1
@@ -108,7 +108,8 @@ def assertion_after(frame: FrameType, line: int) -> str | None:
     return None if later is None else f"{os.path.basename(code.co_filename)}:{later + offset}"
 
 
-def _is_of_a_test(module: Mapping[str, Any]) -> bool:
+def is_of_a_test(module: Mapping[str, Any]) -> bool:
+    """Return whether these are the globals of a module whose assertions pytest has rewritten."""
     return any(value is rewrite for value in module.values())
 
 
@@ -133,7 +134,7 @@ def _asserts(statement: ast.stmt, names: Mapping[str, Any], seen: set[CodeType])
         if isinstance(node, ast.Assert):
             return True
         called = names.get(node.func.id) if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) else None
-        if isinstance(called, FunctionType) and called.__code__ not in seen and _is_of_a_test(called.__globals__):
+        if isinstance(called, FunctionType) and called.__code__ not in seen and is_of_a_test(called.__globals__):
             seen.add(called.__code__)
             if any(_asserts(one, called.__globals__, seen) for one in _statements_after(_tree(called.__code__), 0)):
                 return True

@@ -20,6 +20,9 @@ from fencepost.harness.virtual.guest import channel, frames, guards, start, unha
 from fencepost.harness.virtual.guest.patching import set_attribute
 from fencepost.harness.virtual.guest.scheduler import scheduler
 from fencepost.harness.virtual.launch import Child, Descriptors
+from fencepost.harness.virtual.objects.inventory import Inventory
+from fencepost.harness.virtual.objects.recording import record_changes
+from fencepost.harness.virtual.patches import Patch, show_to_application
 
 #: A coroutine, or a function that returns one. That may take the bootstrap servers.
 Application = Awaitable[Any] | Callable[..., Awaitable[Any]]
@@ -46,20 +49,36 @@ class Ending(NamedTuple):
         return not {"AssertionError", "Failed"}.isdisjoint(self.error)
 
 
-def launch_coroutine(application: Application, variables: Mapping[str, str], files: Descriptors) -> Child:
+class Program(NamedTuple):
+    """What each process of a run takes from the test.
+
+    objects: those whose changes it reports.
+    patches: the test's, which are lifted during the run.
+    instances: how many run at a time.
+    """
+
+    application: Application
+    objects: Inventory
+    patches: list[Patch]
+    instances: int
+
+
+def launch_coroutine(program: Program, variables: Mapping[str, str], files: Descriptors) -> Child:
     """A `Launch`. The process sends an `Ending` at its start, at its end, and for each failure between them."""
     if (pid := fork()) == 0:
-        _run(application, variables, files)
+        _run(program, variables, files)
     return Child(pid, lambda: os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 
 
-def _run(application: Application, variables: Mapping[str, str], files: Descriptors) -> NoReturn:
+def _run(program: Program, variables: Mapping[str, str], files: Descriptors) -> NoReturn:
     code = 1
     try:
         _leave_the_test(variables)
         start.attach(**start.take_descriptors(*files), can_simulate_sqlite=start.install())
         guards.refuse_open_connections()
-        ending = _ending(application, variables["KAFKA_BOOTSTRAP_SERVERS"])
+        show_to_application(program.patches)
+        record_changes(program.objects, has_peers=program.instances > 1)
+        ending = _ending(program.application, variables["KAFKA_BOOTSTRAP_SERVERS"])
         _tell(ending)
         code = int(bool(ending.error) and not ending.is_assertion)
     except BaseException:

@@ -88,10 +88,10 @@ class Process:
         return messages
 
     def end(self, now_us: int) -> list[Message]:
-        """Like `kill`. Return its messages about the exceptions that nobody has got."""
+        """Like `kill`. Return its messages about the exceptions that nobody has got, and about a test's objects."""
         messages = self.step(now_us, [(channel.KILL,)]) if self._is_waiting and self.returncode is None else []
         self.kill()
-        return [one for one in messages if one[0] in (channel.UNHANDLED, channel.RESULT)]
+        return [one for one in messages if one[0] in (channel.UNHANDLED, channel.RESULT, channel.CHANGES)]
 
     def kill(self) -> None:
         """End it and its group at once."""

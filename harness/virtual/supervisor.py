@@ -23,6 +23,8 @@ class Observed:
 
     unsupported: the message about what cannot be simulated. shared_files: those written outside the run's directory.
     results: the pickles of what a test's coroutine has returned or raised, by instance.
+    changes: the last pickle of what it has changed in the test's objects, by instance and start.
+    output: if it is set, it gets all that they write, by the number of the stream.
     unhandled: the class and place of the exceptions that nobody has got.
     """
 
@@ -30,7 +32,9 @@ class Observed:
     unsupported: str | None = None
     shared_files: list[str] = field(default_factory=list)
     results: dict[int, list[bytes]] = field(default_factory=dict)
+    changes: dict[tuple[int, int], bytes] = field(default_factory=dict)
     unhandled: list[str] = field(default_factory=list)
+    output: dict[int, bytearray] | None = None
     has_debugged: bool = False
 
 
@@ -121,7 +125,7 @@ class VirtualSupervisor(Supervisor):
         for process in self._processes:
             process.kill()
         for key in [key for key in self._unfinished if self._command.listener is None or key[2] != STDOUT]:
-            self._on_output(*key, b"\n")
+            self._split_lines(*key, b"\n")
 
     def _on_event(self, event: Event) -> None:
         super()._on_event(event)
@@ -147,7 +151,8 @@ class VirtualSupervisor(Supervisor):
         on_output = partial(self._on_output, instance.number, instance.starts)
         process = Process(self._launcher.launch(words), variables, on_output, self._launcher.debug_us is None)
         self._processes.append(process)
-        guest = self._virtual.add(process, instance.number, instance.starts, partial(self._on_message, instance.number))
+        on_message = partial(self._on_message, instance.number, instance.starts)
+        guest = self._virtual.add(process, instance.number, instance.starts, on_message)
         return _Supervised(self._virtual, guest)
 
     def _signal(self, instance: Instance, *numbers: int) -> None:
@@ -158,7 +163,7 @@ class VirtualSupervisor(Supervisor):
     def _on_processes_changed(self) -> None:
         self._processes = [process for process in self._processes if process.returncode is None]
 
-    def _on_message(self, instance: int, message: channel.Message) -> None:
+    def _on_message(self, instance: int, start: int, message: channel.Message) -> None:
         match message:
             case (channel.UNSUPPORTED, what, instead):
                 self._refuse(Obstacle(what, instead))
@@ -166,6 +171,8 @@ class VirtualSupervisor(Supervisor):
                 self._observed.shared_files.append(path)
             case (channel.RESULT, result):
                 self._observed.results.setdefault(instance, []).append(result)
+            case (channel.CHANGES, changes):
+                self._observed.changes[instance, start] = changes
             case (channel.UNHANDLED, what) if what not in self._observed.unhandled:
                 self._observed.unhandled.append(what)
             case (channel.STOPPED,):
@@ -182,6 +189,11 @@ class VirtualSupervisor(Supervisor):
         self.kill()
 
     def _on_output(self, instance: int, start: int, stream: int, data: bytes) -> None:
+        if self._observed.output is not None:
+            self._observed.output[stream] += data
+        self._split_lines(instance, start, stream, data)
+
+    def _split_lines(self, instance: int, start: int, stream: int, data: bytes) -> None:
         text = self._unfinished.pop((instance, start, stream), b"") + data
         end = text.rfind(b"\n") + 1 or (len(text) if len(text) > MAX_LINE_BYTES else 0)
         if end < len(text):

@@ -3,6 +3,7 @@
 `make soak` tries the wheel, and `make soak-all` both.
 """
 
+import json
 import os
 import re
 import shlex
@@ -114,3 +115,21 @@ def test_the_examples_of_the_readme(installed: Installation) -> None:
     for number, source in enumerate(sources := python_files(README)):
         (installed.folder / f"test_readme_{number}.py").write_text(source)
     assert f"{len(sources)} passed" in installed.run("python -m pytest -q test_readme_*.py")
+
+
+def test_a_users_project_with_the_usual_plugins(installed: Installation) -> None:
+    installed.install("wire", "aiokafka", "pytest-cov", "pytest-xdist", "pytest-asyncio", "pytest-timeout", "freezegun")
+    project = shutil.copytree(Path(__file__).with_name("users_project"), installed.folder / "project")
+    options = "-n 2 --timeout 300 --cov shop --cov-branch --cov-report json --tb short"
+    output = installed.run(f"cd project && PYTHONHASHSEED=0 pytest -q {options} checks.py", (1,))
+    outcomes = sorted(re.findall(r"^(FAILED|ERROR) checks.py::(\w+)", output, re.MULTILINE))
+    assert outcomes == [
+        ("ERROR", "test_wrong_shared_cluster"),
+        ("FAILED", "test_wrong_charges"),
+        ("FAILED", "test_wrong_endless_loop"),
+        ("FAILED", "test_wrong_log"),
+    ], output
+    for words in ("6 passed", "NoDuplicateWrite", "charged twice", "dropped order 3", "Timeout"):
+        assert words in output, output
+    (missing,) = json.loads((project / "coverage.json").read_text())["files"]["shop.py"]["missing_lines"]
+    assert "NotImplementedError" in (project / "shop.py").read_text().splitlines()[missing - 1]

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
+from types import ModuleType
 from typing import Any, Self
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -22,6 +23,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan, Run, Time
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
+from fencepost.harness.property.cluster.shared_objects import SharedObjects
 from fencepost.harness.property.cluster.unread_topics import unread_topics
 from fencepost.harness.property.context import context
 from fencepost.harness.property.examples import defer, note_tested, warn_of
@@ -29,8 +31,9 @@ from fencepost.harness.property.strategies.applications import application_fault
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.virtual.cluster import VirtualCluster
-from fencepost.harness.virtual.coroutines import Application, Ending, launch_coroutine
+from fencepost.harness.virtual.coroutines import Application, Ending, Program, launch_coroutine
 from fencepost.harness.virtual.difference import difference
+from fencepost.harness.virtual.patches import find_patches, lifted
 from fencepost.harness.virtual.supervisor import Launcher
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
@@ -81,15 +84,17 @@ class _TestCluster(VirtualCluster):
 class _TestTime(Time):
     """inputs: the records that each topic begins with. cluster: that of the last run."""
 
-    application: Application
+    program: Program
+    shared: SharedObjects
     inputs: Mapping[str, Any]
     cluster: _TestCluster = field(init=False)
 
     def new_cluster(self, arguments: dict[str, Any], run: Run, watch: ProgressListener) -> _TestCluster:
         try:
-            self.cluster = _TestCluster(Launcher(lambda _: partial(launch_coroutine, self.application)), **arguments)
+            self.cluster = _TestCluster(Launcher(lambda _: partial(launch_coroutine, self.program)), **arguments)
         except InputError as error:
             raise InputError(f"@pytest.mark.virtual_cluster: {in_python_terms(str(error), is_virtual=True)}") from None
+        self.shared.follow(self.cluster.observed)
         for topic, records in self.inputs.items():
             self.cluster.produce_many(topic, records)
         return self.cluster
@@ -123,8 +128,8 @@ class CoroutineRun:
 class CoroutineCluster:
     """Each run has a new cluster, with the arguments of the test's marker `virtual_cluster`."""
 
-    def __init__(self, options: Mapping[str, Any]) -> None:
-        self._options = options
+    def __init__(self, options: Mapping[str, Any], originals: Mapping[ModuleType, Mapping[str, Any]]) -> None:
+        self._options, self._originals = options, originals
         #: How often `run` has been called, in all tests.
         self.calls = 0
 
@@ -143,7 +148,7 @@ class CoroutineCluster:
     ) -> CoroutineRun:
         """Run a coroutine function once for each instance. Raises AssertionError unless the run is valid.
 
-        application: it may take the bootstrap servers. It runs in a fork, so return what the test needs to know.
+        application: it may take the bootstrap servers. It runs in a fork; the test gets its changes after the run.
         faults: from `application_faults`, or as for `live_cluster.inject`.
         inputs: by topic, the records that are there first, as for `live_cluster.produce_many`.
         until_caught_up, restarts: as the options of `fencepost exec`.
@@ -157,7 +162,10 @@ class CoroutineCluster:
             raise InputError(f"@pytest.mark.virtual_cluster: it has no argument {unknown[0]}; see LiveCluster")
         own_seed, instances = options.pop("seed", 1), options.pop("instances", 1)
         seed = next(one for one in (context.seed, seed, own_seed) if one is not None)
-        time = _TestTime(application, inputs or {})
+        patches = find_patches(self._originals)
+        with untraced(), lifted(patches):
+            shared = SharedObjects(application)
+        time = _TestTime(Program(application, shared.inventory, patches, instances), shared, inputs or {})
         plan = Plan(Command(["python"], None, restarts), real_time.perform, options, time=time, instances=instances)
         timeout_us = read_time_us("timeout", options.get("timeout", "10m"))
         plan = replace(plan, timeout_us=timeout_us, until_caught_up=until_caught_up)
@@ -166,7 +174,7 @@ class CoroutineCluster:
         if run.faults:
             note_tested(application_faults)
         try:
-            with untraced():
+            with untraced(), lifted(patches), shared:
                 return _checked(plan, run, time)
         finally:
             if inspect.iscoroutine(application):

@@ -15,6 +15,7 @@ import pytest
 
 from fencepost.harness.property.context import FencepostWarning, context
 from fencepost.harness.property.plugin import settings
+from fencepost.harness.property.plugin.originals import ORIGINALS
 
 if TYPE_CHECKING:
     from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
@@ -185,7 +186,7 @@ def fencepost_virtual_cluster() -> "CoroutineCluster":
     """Fencepost's `virtual_cluster`, for a project that has its own fixture of that name."""
     from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
 
-    return CoroutineCluster(_arguments(_running(), "virtual_cluster"))
+    return CoroutineCluster(_arguments(_running(), "virtual_cluster"), ORIGINALS)
 
 
 def _running() -> pytest.Item:

@@ -87,9 +87,13 @@ def _is_used_by(item: pytest.Item, opened: OpenedCluster) -> bool:
 def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]") -> Generator[None, object, object]:
     """Any test that gets a fixture of a class or a module may look at its runs, so they count only at its end."""
     unread, earlier, clusters = context.unread, set(context.unread.words), list(context.clusters)
+    steps = len(context.after_test)
     value = yield
     if fixturedef.scope == "function":
         return value
+    if own_steps := context.after_test[steps:]:
+        del context.after_test[steps:]
+        fixturedef.addfinalizer(partial(context.after_test.extend, own_steps))
     if own := unread.words.keys() - earlier - unread.shared:
         unread.shared |= own
         fixturedef.addfinalizer(partial(unread.shared.difference_update, own))

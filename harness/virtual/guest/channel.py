@@ -33,6 +33,8 @@ SHARED_FILE = "shared file"
 UNHANDLED = "unhandled"
 #: (pickle): what a test's coroutine has returned or raised.
 RESULT = "result"
+#: (pickle): what a test's coroutine has changed in the test's objects so far. It is empty when a process begins.
+CHANGES = "changes"
 #: (): it has stopped in the debugger.
 STOPPED = "stopped"
 #: (): the user has left the debugger.

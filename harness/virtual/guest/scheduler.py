@@ -5,7 +5,7 @@ import contextlib
 import os
 import random
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
 from . import channel, frames
@@ -33,7 +33,7 @@ class Scheduler:
     """now_us: the virtual time. random: decides all that the seed varies in this process.
 
     handlers: what to do with each kind of message from the host. has_sent: the host has yet to act on a message.
-    on_resume: is called in each thread that has waited.
+    on_resume: is called in each thread that has waited. on_wait: is called before the host lets others run.
     """
 
     def __init__(self) -> None:
@@ -44,10 +44,11 @@ class Scheduler:
         self.handlers: dict[str, Callable[..., None]] = {channel.SIGNAL: self._on_signal}
         self.has_sent = False
         self.on_resume: Callable[[], None] | None = None
+        self.on_wait: Callable[[], None] | None = None
         self._host: channel.Channel | None = None
         self._signals: list[int] = []
         self._reads = 0
-        self._has_waited = False
+        self._has_waited = self._is_clock_stopped = False
 
     def attach(self, host: channel.Channel) -> str:
         """Join the simulation, and return the seed of this process."""
@@ -88,12 +89,23 @@ class Scheduler:
 
     def read_clock_us(self) -> int:
         """Return the time. As with a real clock, a later reading is a little later."""
+        if self._is_clock_stopped:
+            return self.now_us
         self._reads += 1
         # What libraries do when they are imported must not matter, because some are imported before the run.
         self.now_us += self._has_waited
         if self._reads >= _READS_PER_STEP and self._host is not None and _thread.get_ident() == self.current.ident:
             self._exchange(self.now_us + _READS_PER_STEP, is_idle=False)
         return self.now_us
+
+    @contextlib.contextmanager
+    def stopped_clock(self) -> Iterator[None]:
+        """Let Fencepost's own work in this process read the clock without changing the run."""
+        was_stopped, self._is_clock_stopped = self._is_clock_stopped, True
+        try:
+            yield
+        finally:
+            self._is_clock_stopped = was_stopped
 
     def deadline_us(self, seconds: float | None) -> int | None:
         """Return the time after so many seconds, or None for no limit."""
@@ -154,6 +166,8 @@ class Scheduler:
         return chosen
 
     def _exchange(self, until_us: int | None, is_idle: bool) -> None:
+        if self.on_wait is not None:
+            self.on_wait()
         now_us, messages = self._ask(channel.WAIT, until_us, is_idle)
         self.now_us, self.has_sent, self._reads, self._has_waited = max(self.now_us, now_us), False, 0, True
         for kind, *fields in messages:

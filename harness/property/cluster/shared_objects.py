@@ -1,0 +1,81 @@
+"""Gives a test the changes that its coroutine has made, and keeps the application's state from reaching other tests."""
+
+import sys
+import warnings
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import pytest
+from _pytest.logging import caplog_handler_key
+from hypothesis import currently_in_test_context
+from hypothesis.control import cleanup
+
+from fencepost.harness.property.context import FencepostWarning, context
+from fencepost.harness.virtual.objects.inventory import Inventory
+from fencepost.harness.virtual.objects.merging import bring_back
+from fencepost.harness.virtual.supervisor import Observed
+
+_Steps = list[Callable[[], None]]
+#: What must be reset before the next run, and at the end of the running Hypothesis example.
+_before_run: _Steps = []
+_after_example: _Steps = []
+
+
+class SharedObjects:
+    """A block in which a coroutine runs. Its end raises AssertionError if the test would miss a change."""
+
+    def __init__(self, application: object) -> None:
+        _undo(_before_run)
+        fixtures = _fixtures()
+        caplog = None if context.item is None else context.item.stash.get(caplog_handler_key, None)
+        self.inventory = Inventory(application, fixtures, caplog)
+        self._has_capsys = pytest.CaptureFixture in map(type, fixtures.values())
+        self._observed: Observed | None = None
+        self._output = {1: bytearray(), 2: bytearray()}
+
+    def follow(self, observed: Observed) -> None:
+        """Take the changes from this run, unless it only repeats a failed one."""
+        if self._observed is None:
+            self._observed = observed
+            if self._has_capsys or _is_redirected(sys.stdout) or _is_redirected(sys.stderr):
+                observed.output = self._output
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        """A run that has failed has made its changes too, and the test may expect the failure."""
+        __tracebackhide__ = True
+        if self._observed is None:
+            return
+        outcome = bring_back(self.inventory, self._observed.changes)
+        for stream, data in zip((sys.stdout, sys.stderr), self._output.values(), strict=True):
+            if data:
+                stream.write(data.decode(errors="replace"))
+        _before_run.extend(outcome.undo_before_run)
+        steps: _Steps = [*outcome.undo_after_test, partial(_undo, _before_run)]
+        if currently_in_test_context():
+            _after_example.extend(steps)
+            cleanup(partial(_undo, _after_example))
+        else:
+            context.after_test.extend(steps)
+        if outcome.problems and error_type is None:
+            raise AssertionError("\n".join(f"virtual_cluster.run: {one}" for one in dict.fromkeys(outcome.problems)))
+        for doubt in dict.fromkeys(outcome.doubts):
+            warnings.warn(f"virtual_cluster.run: {doubt}", FencepostWarning, stacklevel=3)
+
+
+def _fixtures() -> dict[str, Any]:
+    """Return the values of those that the running test has got, also through other fixtures."""
+    definitions = getattr(getattr(context.item, "_request", None), "_fixture_defs", {})
+    return {name: one.cached_result[0] for name, one in definitions.items() if one.cached_result is not None}
+
+
+def _is_redirected(stream: object) -> bool:
+    return stream not in (sys.__stdout__, sys.__stderr__) and not type(stream).__module__.startswith("_pytest")
+
+
+def _undo(steps: _Steps) -> None:
+    while steps:
+        steps.pop()()

@@ -1,0 +1,23 @@
+"""The functions and classes of the modules that tests often patch, from before any `conftest.py` is loaded."""
+
+import builtins
+import os
+from importlib import import_module
+from types import ModuleType
+from typing import Any
+
+_MODULES = (
+    *("time", "datetime", "os", "os.path", "io", "random", "uuid", "tempfile", "json", "shutil"),
+    *("socket", "select", "signal", "threading"),
+)
+
+
+def _callables(module: ModuleType) -> dict[str, Any]:
+    """pytest itself sets `threading.excepthook`."""
+    return {name: value for name, value in vars(module).items() if callable(value) and name != "excepthook"}
+
+
+ORIGINALS = {module: _callables(module) for module in map(import_module, _MODULES)}
+ORIGINALS[builtins] = {"open": open, "print": print}
+# `coverage run` replaces some of these before pytest starts.
+ORIGINALS[os] |= {name: value for name, value in _callables(import_module(os.name)).items() if name in ORIGINALS[os]}

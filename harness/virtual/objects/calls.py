@@ -1,0 +1,126 @@
+"""Records the calls of mocks and the records of `caplog` in a fork, as actions that the test's process repeats."""
+
+import contextlib
+import copy
+import logging
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+from unittest import mock
+
+from fencepost.harness.virtual.guest.patching import set_attribute
+from fencepost.harness.virtual.guest.scheduler import scheduler
+from fencepost.harness.virtual.objects import parts, transfer
+from fencepost.harness.virtual.objects.inventory import ATOMS, Inventory, is_mock, mocks_of
+
+_LIST_ITERATORS: tuple[type, ...] = (type(iter([])), type(iter(())))
+
+
+class Action(NamedTuple):
+    """A call for the test's process, with the virtual time at which the fork made it."""
+
+    at_us: int
+    function: Callable[..., None]
+    arguments: tuple[Any, ...]
+
+
+class Calls:
+    """It records from its construction on."""
+
+    def __init__(self, objects: Inventory) -> None:
+        self._objects, self._actions = objects, list[Action]()
+        self._record_mocks()
+        if objects.caplog is not None:
+            self._record_logs(objects.caplog)
+
+    def actions(self) -> list[Action]:
+        """Return all so far."""
+        return [*self._actions, *self._attributes_of_new_mocks()]
+
+    def _note(self, function: Callable[..., None], target: Any, *arguments: Any) -> None:
+        if transfer.route_to(target, self._objects):
+            self._actions.append(Action(scheduler.now_us, function, (target, *arguments)))
+
+    def _record_mocks(self) -> None:
+        count = vars(mock.CallableMixin)["_increment_mock_call"]
+        execute, reset = vars(mock.AsyncMockMixin)["_execute_mock_call"], mock.NonCallableMock.reset_mock
+
+        def note_and_count(called: Any, /, *given: Any, **named: Any) -> None:
+            self._note(_count_call, called, given, named)
+            count(called, *given, **named)
+
+        async def note_and_execute(called: Any, /, *given: Any, **named: Any) -> Any:
+            self._note(_count_await, called, given, named)
+            return await execute(called, *given, **named)
+
+        def note_and_reset(called: Any, /, *given: Any, **named: Any) -> None:
+            self._note(_reset, called, named)
+            reset(called, *given, **named)
+
+        set_attribute(mock.CallableMixin, "_increment_mock_call", note_and_count)
+        set_attribute(mock.AsyncMockMixin, "_execute_mock_call", note_and_execute)
+        set_attribute(mock.NonCallableMock, "reset_mock", note_and_reset)
+
+    def _attributes_of_new_mocks(self) -> Iterator[Action]:
+        known = self._objects.known
+        parents, seen = [one.value for one in known.values() if is_mock(one.value)], set(known)
+        while parents:
+            for child in mocks_of(parents.pop()):
+                if id(child) not in seen and transfer.route_to(child, self._objects):
+                    seen.add(id(child))
+                    parents.append(child)
+                    for name, value in parts.MOCK.read(child):
+                        yield Action(scheduler.now_us, parts.MOCK.write, (child, name, value))
+
+    def _record_logs(self, caplog: logging.Handler) -> None:
+        """The handler has left the root logger, where it would keep `logging.basicConfig` from adding one."""
+        call_handlers, emit = logging.Logger.callHandlers, caplog.emit
+
+        def call_all_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
+            reached = logger
+            while reached.propagate and reached.parent is not None:
+                reached = reached.parent
+            if reached is logging.getLogger() and record.levelno >= caplog.level and caplog.filter(record):
+                note_and_emit(record)
+            call_handlers(logger, record)
+
+        def note_and_emit(record: logging.LogRecord) -> None:
+            with scheduler.stopped_clock():
+                self._note(_log, caplog, _frozen(record))
+                with contextlib.suppress(Exception):  # the test's process reports a wrong format
+                    emit(record)
+
+        set_attribute(logging.Logger, "callHandlers", call_all_handlers)
+        set_attribute(caplog, "emit", note_and_emit)
+
+
+def _count_call(called: Any, given: tuple[Any, ...], named: dict[str, Any]) -> None:
+    """Its side effect has happened already, so a list of them only advances."""
+    called._increment_mock_call(*given, **named)
+    if type(called.side_effect) in _LIST_ITERATORS:
+        next(called.side_effect, None)
+
+
+def _count_await(called: Any, given: tuple[Any, ...], named: dict[str, Any]) -> None:
+    called.await_count += 1
+    called.await_args = mock._Call((given, named), two=True)
+    called.await_args_list.append(called.await_args)
+
+
+def _reset(called: Any, named: dict[str, Any]) -> None:
+    called.reset_mock(**named)
+
+
+def _frozen(record: logging.LogRecord) -> logging.LogRecord:
+    """Format it now if its arguments may change or be unavailable later."""
+    frozen = copy.copy(record)
+    if not isinstance(record.args, tuple) or not ATOMS.issuperset(map(type, (record.msg, *record.args))):
+        with contextlib.suppress(Exception):
+            frozen.msg, frozen.args = record.getMessage(), ()
+    if record.exc_info and record.exc_info[1] is not None:
+        frozen.exc_text = logging.Formatter().formatException(record.exc_info)
+        frozen.exc_info = (record.exc_info[0], record.exc_info[1], None)
+    return frozen
+
+
+def _log(caplog: logging.Handler, record: logging.LogRecord) -> None:
+    caplog.emit(record)

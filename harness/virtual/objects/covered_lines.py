@@ -1,0 +1,25 @@
+"""Gives coverage.py the lines that a fork has run.
+
+Its own support for forks needs a setting, names its files by the process id and by chance, which both follow the seed
+here, and misses a process that a fault kills.
+"""
+
+import sys
+from typing import Any
+
+#: By file, the lines or the branches.
+Covered = dict[str, set[Any]]
+
+
+def covered() -> Covered:
+    """Return what this process has measured and not yet saved. It is empty unless coverage.py is running."""
+    module = sys.modules.get("coverage")
+    running = module.Coverage.current() if module is not None and hasattr(module, "Coverage") else None
+    return {} if running is None else running._collector.data
+
+
+def add_covered(lines: Covered) -> None:
+    """Count these as run by this process."""
+    own = covered()
+    for file, numbers in lines.items():
+        own.setdefault(file, set()).update(numbers)

@@ -1,0 +1,71 @@
+"""Notices changes of the objects whose state cannot be written, such as iterators and native objects."""
+
+import contextlib
+import gc
+import itertools
+import sqlite3
+import sys
+from types import AsyncGeneratorType, GeneratorType
+from typing import Any
+
+from fencepost.harness.virtual.objects import parts, transfer
+from fencepost.harness.virtual.objects.inventory import ATOMS, CACHE, Inventory, cached_by
+
+
+def state_of(value: Any, objects: Inventory) -> object:
+    """Return something that differs after a change, or None if Python cannot see one."""
+    kind = type(value)
+    if issubclass(kind, parts.FILES):
+        parts.flush(value)
+        return "in the file"
+    if issubclass(kind, parts.FUTURES):
+        return value._state
+    if issubclass(kind, parts.WEAK):
+        return [id(one) for one in value]
+    if issubclass(kind, parts.LOCKS):
+        return value._value if hasattr(value, "_value") else value.locked()
+    if issubclass(kind, sqlite3.Connection):
+        with contextlib.suppress(sqlite3.Error):
+            return value.total_changes
+        return "closed"
+    if kind is CACHE:
+        return [id(one) for one in cached_by(value) if id(one) not in objects.known and _can_change(one)]
+    if kind in (GeneratorType, AsyncGeneratorType):
+        frame = value.gi_frame if kind is GeneratorType else value.ag_frame
+        return "ended" if frame is None else (frame.f_lasti, _held(frame.f_locals.values(), objects))
+    if kind is itertools.count:
+        return repr(value)
+    if hasattr(kind, "hexdigest"):
+        with contextlib.suppress(TypeError):  # SHAKE needs a length
+            return value.hexdigest()
+    if (state := transfer.state_of(value, objects)) is not None:
+        return state
+    return _held(gc.get_referents(value), objects) if kind.__module__ in sys.stdlib_module_names else None
+
+
+def has_changed(value: Any, before: object, objects: Inventory) -> bool:
+    """Return whether the test's own object would differ from this one. before: its `state_of` at the start."""
+    if state_of(value, objects) == before:
+        return False
+    return not (issubclass(type(value), sqlite3.Connection) and _is_in_a_file(value))
+
+
+def _held(values: Any, objects: Inventory) -> list[object]:
+    return [id(one) if id(one) in objects.known else transfer.state_of(one, objects) or id(one) for one in values]
+
+
+def _can_change(result: Any) -> bool:
+    """Whether a cached result may be a global in disguise. What has a hash of its own is taken for a value."""
+    kind: Any = type(result)
+    has_state = issubclass(kind, (*parts.CONTAINERS, *parts.HOLDERS, sqlite3.Connection)) or parts.has_attributes(kind)
+    return kind not in ATOMS and has_state and kind.__hash__ in (None, object.__hash__)
+
+
+def _is_in_a_file(database: sqlite3.Connection) -> bool:
+    """Whether all that it has written is where the test's own connection finds it."""
+    try:
+        cursor = sqlite3.Cursor(database)
+        files = [file for _, name, file in cursor.execute("PRAGMA database_list") if name not in ("temp", b"temp")]
+        return all(files) and not database.in_transaction
+    except sqlite3.Error:
+        return False
