@@ -67,7 +67,12 @@ MODEL_ALIASES = (
     ModelAlias("Porcupine", "kv", "kv", _SAME),
     ModelAlias("Porcupine", "etcd", "etcd", _SAME),
     ModelAlias("MIT 6.5840", "KvModel", "versioned-kv", "for the labs without versions use `kv`"),
-    ModelAlias("etcd's robustness tests", "operations.json", "etcd-requests", "watches are not checked"),
+    ModelAlias(
+        "etcd's robustness tests",
+        "operations.json",
+        "etcd-requests",
+        "the order and completeness of watches are not checked",
+    ),
 )
 
 #: Not accepted as aliases: these names mean something else in Fencepost, or need options too.

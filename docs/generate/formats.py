@@ -8,6 +8,7 @@ _SECTIONS = {
     "edn": ("formats.edn_history",),
     "jsonl": ("formats.json_lines", "formats.renamed"),
     "intervals": ("formats.intervals", "formats.outputs"),
+    "Reports of etcd": ("formats.etcd_reports",),
     "log": ("formats.log_lines",),
     "Formats of isolation checkers": ("formats.transactions",),
     "plume": ("formats.transactions.plume",),

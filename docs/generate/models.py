@@ -18,9 +18,9 @@ _DETAILS = {
         "one. `ErrVersion` proves another version, and `ErrNoKey` version 0; `ErrMaybe` is indeterminate."
     ),
     "etcd-requests": (
-        "All keys form one object, which starts at revision 1. A failed request may have taken effect. For a range at "
-        "an old revision, only the current revision is checked. The rules are those of etcd's "
-        "`tests/robustness/model/deterministic.go`."
+        "All keys form one object, which starts at revision 1. A failed request may have taken effect. Watch events "
+        "and ranges at old revisions must fit [the requests](formats.md#reports-of-etcd). The rules are those of "
+        "etcd's `tests/robustness/model/deterministic.go`."
     ),
     "multi-register": "A `txn` is a list of `[read|write, register, value]` steps, applied in order.",
     "reentrant-lock": (

@@ -3,12 +3,24 @@
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.histories.foreign.names import NameMapping
 
 #: The values of the option `negative_answers`.
 CHECK_ANSWERS, IGNORE_ANSWERS = "check", "ignore"
+#: The key of `left_out` for etcd's watches, unless the model reads them.
+WATCH_FILES = "files of watches"
+
+
+class WatchEvent(NamedTuple):
+    """A change that a watch of etcd has reported to the client with this folder."""
+
+    client: str
+    revision: int
+    key: str
+    is_deletion: bool
+    value: Any
 
 
 @dataclass(slots=True)
@@ -28,6 +40,7 @@ class ReadContext:
     time_notation: how the times are written (see `time_values`). It may stay None if they are whole numbers.
     time_scale: the factor that makes all times whole numbers, once it is known.
     time_like_fields, probable_process: the unread fields that look like a time, and the one that looks like a process.
+    watch_events: those of a report of etcd.
     """
 
     names: NameMapping = field(default_factory=NameMapping)
@@ -44,6 +57,7 @@ class ReadContext:
     time_scale: int | None = None
     time_like_fields: list[Any] = field(default_factory=list)
     probable_process: Any = None
+    watch_events: list[WatchEvent] = field(default_factory=list)
 
     def note(self, words: str) -> None:
         """Add a note, unless it is already there."""

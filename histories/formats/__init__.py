@@ -36,7 +36,7 @@ from fencepost.histories.formats.recognise import (
 from fencepost.histories.formats.renamed import with_functions
 from fencepost.histories.formats.run_history import read_run_history
 from fencepost.histories.formats.s2_events import read_s2_events
-from fencepost.histories.formats.source import Lines, Source, account_for_watches, open_lines, parts_of
+from fencepost.histories.formats.source import Lines, Source, open_lines, parts_of, watch_files
 from fencepost.histories.formats.times import with_whole_times
 from fencepost.histories.formats.transactions.binary import read_bincode, read_cobra
 from fencepost.histories.formats.transactions.dbcop import read_dbcop
@@ -103,7 +103,10 @@ def _read_parts(source: Source, format_: str | None, name: str | None, reading: 
                 reading.note(note)
         finally:
             lines.close()
-    account_for_watches(source, reading)
+    if watches := watch_files(source):
+        from fencepost.histories.formats.etcd_reports import read_watches
+
+        read_watches(watches, reading)
 
 
 def _with_fields(ops: Iterator[HistoryOp], lines: Lines) -> Iterator[HistoryOp]:

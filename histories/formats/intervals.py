@@ -17,7 +17,6 @@ The fields are read as follows:
 - A compare-and-set has `[expected, new]`, `Arg1`/`Arg2`, `From`/`To` or `Old`/`New`.
 - The functions 0, 1, 2 are get, put, append with a key, and read, write, cas without. `--function 0=put` overrides
   that.
-- A folder from etcd's robustness tests (`client-N/operations.json`) is read with `--model etcd-requests`.
 """
 
 import json
@@ -33,6 +32,7 @@ from fencepost.histories.foreign.time_names import CALL, DURATION, RETURN, time_
 from fencepost.histories.foreign.time_values import parse_time
 from fencepost.histories.formats import outputs
 from fencepost.histories.formats.edn import read_forms
+from fencepost.histories.formats.etcd_reports import etcd_output
 from fencepost.histories.formats.interval_times import IntervalTimes, time_fields
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.markers import is_marker
@@ -344,10 +344,8 @@ class _Reader:
         return _NUMBERED["key" not in fields or "new" in fields][f]
 
     def _output(self, f: str, given: Any, beside: dict[str, Any]) -> Output:
-        if isinstance(given, dict) and (
-            "Persisted" in given or "persisted" in given
-        ):  # etcd's response, which its model parses
-            return Output(INFO if given.get("Error", given.get("error")) else OK, given, None, {})
+        if (response := etcd_output(given)) is not None:
+            return response
         fields = self._named(given, OUTPUT) if isinstance(given, dict) else {"value": given}
         return output_of(f, self._merged(fields, beside) if beside else fields, self._lines)
 

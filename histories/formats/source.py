@@ -275,7 +275,8 @@ def parts_of(source: Source) -> list[Source]:
     """Return the files of one history: one per client for a folder of etcd or Cobra, else just the source."""
     if not isinstance(source, (str, Path)) or str(source) == "-":
         return [source]
-    clients = [*Path(source).glob("client-*/operations.json")] or _cobra_logs(Path(source))
+    folder = Path(source)
+    clients = [*folder.glob("client-*/operations.json")] or [*folder.glob("full-history.json")] or _cobra_logs(folder)
     return [*sorted(clients, key=lambda path: (len(str(path)), path))] or [source]
 
 
@@ -288,12 +289,10 @@ def _cobra_logs(folder: Path) -> list[Path]:
     return [path for path, start in starts.items() if start] if any(map(is_cobra, starts.values())) else []
 
 
-def account_for_watches(source: Source, reading: ReadContext) -> None:
-    """Count the watch files in a report of etcd's robustness tests. They are not checked."""
+def watch_files(source: Source) -> list[Path]:
+    """Return those of a report of etcd's robustness tests."""
     is_path = isinstance(source, (str, Path)) and str(source) != "-"
-    if clients := len([*Path(str(source)).glob("client-*/watch.json")]) if is_path else 0:
-        reading.note(f"the watches of {clients} client{'' if clients == 1 else 's'} are not checked")
-        reading.left_out["files of watches"] += clients
+    return sorted(Path(str(source)).glob("client-*/watch.json")) if is_path else []
 
 
 def open_lines(source: Source, name: str | None = None, reading: ReadContext | None = None) -> Lines:

@@ -35,6 +35,7 @@ class Reader:
     validate: raises HistoryError if the calls do not fit together.
     negative_answers: the negative answers that the model understands, if there are any.
     doubt: adds notes and gaps for calls that can be read in more than one way.
+    refine: changes the list of operations by what only the whole history shows.
     """
 
     model: str
@@ -44,6 +45,7 @@ class Reader:
     validate: Callable[[Sequence[Call]], None] | None = None
     negative_answers: NegativeAnswers | None = None
     doubt: Callable[[Sequence[Call], ReadContext], None] | None = None
+    refine: Callable[[Recorded, ReadContext], None] | None = None
 
     def __call__(self, calls: Iterable[Call]) -> Recorded:
         """Return the operations. Raises HistoryError for calls that the model does not support."""
@@ -65,7 +67,6 @@ class Reader:
             calls = self.negative_answers.read(calls, reading)
         if self.doubt is not None:
             self.doubt(calls, reading)
-        operations.gaps = reading.gaps[earlier:]
         for call in paced(calls, reading.spend):
             operation = self.functions[call.f](call)
             if operation is None:
@@ -74,6 +75,9 @@ class Reader:
                 operations.append(operation)
                 if operation.argument is None and call.argument and hashable(call.argument) != operation.result:
                     reading.left_out[f"arguments of {call.f}"] += 1
+        if self.refine is not None:
+            self.refine(operations, reading)
+        operations.gaps = reading.gaps[earlier:]
         return operations
 
     def name_of(self, f: str) -> str | None:

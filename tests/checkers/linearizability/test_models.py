@@ -91,7 +91,7 @@ EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
             ("txn", ((), (("put", "x", 1, 0),), ()), (2, (False, (((), 0, 0),)))),
             ("range", ("x", "", 0, False, 0), (2, ((), 0))),
         ],
-        "it returned ((), 0) at revision 2, but",
+        "KVs lacks the key 'x'",
     ),
     "multi-register": (
         {"x": 0, "y": 0},

@@ -1,0 +1,187 @@
+"""Uses what the revisions and the watches of a report say.
+
+A failed write may take effect at any later time, and hundreds of them make a search endless. But each change makes
+exactly one revision. So a failed write has made one that no acknowledged write has made, and that fits what watches and
+reads have seen of it. Otherwise nobody has seen its effect, and the verdict is the same without it.
+
+What a watch or a read has seen of an old revision becomes an operation that is legal only at that revision.
+"""
+
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import accumulate, islice
+
+from fencepost.checkers.core.budget import paced
+from fencepost.checkers.linearizability.models.etcd_requests.layouts import value_of
+from fencepost.checkers.linearizability.models.etcd_requests.messages import (
+    COMPACTED,
+    FUTURE,
+    OLD_RANGE,
+    WATCH,
+    Change,
+    Found,
+    Range,
+    StepResult,
+    Txn,
+    TxnResult,
+    TxnStep,
+)
+from fencepost.checkers.linearizability.operation import Operation, Recorded
+from fencepost.histories.foreign.context import WATCH_FILES, ReadContext
+from fencepost.histories.plurals import count
+
+
+class _Times:
+    """When the store can have been at each revision, by the operations that have returned.
+
+    last: the highest revision that any of them shows.
+    """
+
+    def __init__(self, returned: Sequence[Operation]) -> None:
+        dated = sorted((one.result.revision, one.call, one.ret or 0) for one in returned if one.result.revision)
+        self._revisions = [revision for revision, _, _ in dated]
+        begin, end = min(one.call for one in returned), max(one.ret or 0 for one in returned)
+        self._calls = list(accumulate((call for _, call, _ in dated), max, initial=begin))
+        self._returns = list(accumulate((ret for _, _, ret in reversed(dated)), min, initial=end))[::-1]
+        asked = [_asked_revision(one) for one in returned if one.result.body != FUTURE]
+        self.last = max([1, *self._revisions, *asked])
+
+    def made_by(self, revision: int) -> int:
+        """Return the time by which it was made."""
+        return self._returns[bisect_left(self._revisions, revision)]
+
+    def seen(self, f: str, argument: Change | Range, result: object, process: object) -> Operation:
+        """Return an operation that can take effect just after the argument's revision was made."""
+        call = self._calls[bisect_left(self._revisions, argument.revision)]
+        # It returns after the request that shows the revision, so that a request that is wrong is found first.
+        return Operation(call, max(call, self.made_by(argument.revision)) + 1, f, argument, result, process)
+
+
+def use_revisions(operations: Recorded, reading: ReadContext) -> None:
+    """Narrow down the failed writes, and add what was seen of old revisions."""
+    if not (returned := [one for one in operations if not one.crashed]):
+        return
+    results = [found for one in returned for found in _results(one)]
+    _account_for_fields(results, reading)
+    times = _Times(returned)
+    acknowledged = dict.fromkeys(change for one in returned for change in _changes(one))
+    watched = _watched(times.last, reading)
+    made = {change.revision for change in acknowledged}
+    refused = [_asked_revision(one) for one in returned if one.result.body == COMPACTED]
+    # A refusal may be due to a failed compaction, at a revision that no answer shows.
+    last = max([times.last, *map(_asked_revision, operations)]) if refused else times.last
+    # Each needs a write of its own, so no more of them can be reached than there are operations.
+    others = islice((one for one in range(2, last + 1) if one not in made), len(operations))
+    unexplained: dict[int, dict[Change, None]] = {revision: {} for revision in others}
+    for change in (*watched, *_read_changes(results)):
+        if change.revision in unexplained:
+            unexplained[change.revision][change] = None
+    kept = []
+    for operation in operations:
+        if operation.crashed:
+            reading.spend()
+        narrowed = _narrowed(operation, unexplained, times, refused) if operation.crashed else operation
+        if narrowed is None:
+            reading.left_out["failed writes without a visible effect"] += 1
+        else:
+            kept.append(narrowed)
+    seen = [times.seen(WATCH, one, None, client) for one, client in watched.items() if one not in acknowledged]
+    seen += _old_ranges(returned, times)
+    if seen:
+        reading.note(f"watch events and reads of old revisions are checked as {count(len(seen), 'more operation')}")
+    operations[:] = [*kept, *seen]
+
+
+def _watched(last: int, reading: ReadContext) -> dict[Change, str]:
+    """Return the changes up to this revision that watches have reported, each with its first client."""
+    del reading.left_out[WATCH_FILES]
+    watched: dict[Change, str] = {}
+    for event in paced(reading.watch_events, reading.spend):
+        if event.revision > last:
+            reading.left_out["watch events after the last response"] += 1
+        else:
+            value = None if event.is_deletion else value_of(event.value)
+            watched.setdefault(Change(event.revision, event.key, event.is_deletion, value), event.client)
+    return watched
+
+
+def _narrowed(
+    failed: Operation, unexplained: dict[int, dict[Change, None]], times: _Times, refused: Sequence[int]
+) -> Operation | None:
+    """Return it, or None if no answer can depend on it. refused: the revisions that were said to be compacted."""
+    request = failed.argument
+    if failed.f == "compact":
+        return failed if any(revision <= request for revision in refused) else None
+    if not isinstance(request, Txn):
+        return failed
+    possible = [
+        revision
+        for revision, changes in unexplained.items()
+        if failed.call <= times.made_by(revision)
+        and (_can_make(request.on_success, changes) or _can_make(request.on_failure, changes))
+    ]
+    return failed._replace(argument=request._replace(may_make=tuple(possible))) if possible else None
+
+
+def _can_make(steps: Sequence[TxnStep], changes: Iterable[Change]) -> bool:
+    writes = [step for step in steps if step[0] != "range"]
+    return bool(writes) and all(any(_is_step(change, step) for step in writes) for change in changes)
+
+
+def _is_step(change: Change, step: TxnStep) -> bool:
+    match step:
+        case ("put", change.key, value, _):
+            return not change.is_deletion and change.value in (None, value)
+    return change.is_deletion and step == ("delete", change.key)
+
+
+def _asked_revision(operation: Operation) -> int:
+    request = operation.argument
+    if isinstance(request, Range):
+        return request.revision
+    return int(request) if operation.f == "compact" else 0
+
+
+def _changes(operation: Operation) -> Iterator[Change]:
+    """Yield what it has certainly changed. A put with a lease does nothing if the lease has gone."""
+    revision, body = operation.result
+    if isinstance(body, TxnResult):
+        steps = operation.argument.on_failure if body.failure else operation.argument.on_success
+        for step, result in zip(steps, body.results, strict=False):
+            match step:
+                case ("put", key, value, 0):
+                    yield Change(revision, key, False, value)
+                case ("delete", key) if result.deleted:
+                    yield Change(revision, key, True)
+
+
+def _results(operation: Operation) -> Sequence[Found | StepResult]:
+    body = operation.result.body
+    return body.results if isinstance(body, TxnResult) else [body] if isinstance(body, Found) else []
+
+
+def _read_changes(results: Iterable[Found | StepResult]) -> Iterator[Change]:
+    for one in dict.fromkeys(one for found in results for one in found.kvs):
+        if one.mod_revision is not None:
+            yield Change(one.mod_revision, one.key, False, one.value)
+
+
+def _old_ranges(returned: Sequence[Operation], times: _Times) -> Iterator[Operation]:
+    for one in returned:
+        if isinstance(one.result.body, Found) and 0 < one.argument.revision < one.result.revision:
+            yield times.seen(OLD_RANGE, one.argument, one.result.body, one.process)
+
+
+def _account_for_fields(results: Sequence[Found | StepResult], reading: ReadContext) -> None:
+    """An older layout lacks a field everywhere. Today's omits a zero, which no key can have."""
+    kvs = [one for found in results for one in found.kvs]
+    for name, values in (
+        ("Version", [one.version for one in kvs]),
+        ("ModRevision", [one.mod_revision for one in kvs]),
+        ("Count", [one.total for one in results]),
+    ):
+        missing = values.count(None)
+        if 0 < missing < len(values):
+            reading.gaps.append(f"{name} is missing {count(missing, 'time')}, although other responses have it")
+        elif missing:
+            reading.note(f"the responses have no {name}, so that is not checked")
