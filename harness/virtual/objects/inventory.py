@@ -52,7 +52,7 @@ _WRAPPERS: tuple[type, ...] = (
     *(type({}.keys()), type({}.values()), type({}.items())),
 )
 #: What a mock hands out or calls.
-_MOCK_SETTINGS = ("return_value", "side_effect", "wraps")
+_MOCK_SETTINGS = ("return_value", "side_effect", "wraps", "delegate")
 
 
 @dataclass(slots=True, eq=False)
@@ -186,12 +186,18 @@ class Inventory:
 
     def _open_function(self, known: Known) -> list[Any]:
         function = known.value
-        if not is_own_module(function.__globals__):
+        if is_own_module(function.__globals__):
+            known.parts = [parts.ATTRIBUTES]
+            self._modules.append(function.__globals__)
+        elif is_mock(vars(function).get("mock")):  # made by `autospec`
+            known.parts = [parts.PUBLIC]
+            return []
+        elif known.library is None and is_installed(str(function.__globals__.get("__name__"))):
+            known.parts, known.library = [parts.ATTRIBUTES], known  # such as a decorator that counts its retries
+        else:
             return [vars(function).get("__wrapped__")]
-        known.parts = [parts.ATTRIBUTES]
-        self._modules.append(function.__globals__)
         for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-            self._add(cell, name, None)
+            self._add(cell, name, known.library)
         return [function.__defaults__, function.__kwdefaults__]
 
     def _open_module(self, known: Known) -> None:

@@ -28,7 +28,10 @@ class Absent(Enum):
 
 ABSENT = Absent.ABSENT
 #: The attributes that mocks, queues and random generators keep for themselves.
-_MANAGED = ("method_calls", "queue", "unfinished_tasks", "gauss_next")
+_MANAGED = (
+    *("called", "call_count", "call_args", "await_count", "await_args", "method_calls", "mock_calls"),
+    *("call_args_list", "await_args_list", "side_effect", "unfinished_tasks", "gauss_next"),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,7 +178,8 @@ def _write_class(kind: type, name: str, value: Any) -> None:
 
 
 def _read_public(owner: Any) -> list[tuple[str, Any]]:
-    return [(name, one) for name, one in vars(owner).items() if not name.startswith("_") and name not in _MANAGED]
+    managed = (*_MANAGED, "queue") if issubclass(type(owner), queue.Queue) else _MANAGED
+    return [(name, one) for name, one in vars(owner).items() if not name.startswith("_") and name not in managed]
 
 
 def _read_mock(owner: Any) -> list[tuple[str, Any]]:

@@ -130,6 +130,7 @@ def test_mocks_logs_output_and_files_get_the_calls(virtual_cluster, monkeypatch,
             connection.state = "charged"
         await notify.send("a")
         checked("a")
+        checked.spy_return = 5
         aiokafka.refund("a")
         logging.getLogger("shop").error("lost %s", "a", exc_info=Declined("a", 402))
         print("done")
@@ -143,6 +144,7 @@ def test_mocks_logs_output_and_files_get_the_calls(virtual_cluster, monkeypatch,
     assert (connection.state, len(gateway.mock_calls), effects) == ("charged", 4, ["a"])
     notify.send.assert_awaited_once_with("a")
     checked.assert_called_once_with("a")
+    assert (checked.spy_return, checked.call_count) == (5, 1)
     aiokafka.refund.assert_called_once_with("a")
     unused.assert_not_called()
     assert ("shop", logging.ERROR, "lost a") in caplog.record_tuples
