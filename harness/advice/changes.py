@@ -4,7 +4,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from fencepost.harness.advice.releases import Release
+from fencepost.harness.advice.releases import DEFAULT_RETENTION_MINUTES, RETENTION, Release
+from fencepost.harness.advice.rows import PAUSE_MINUTES
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.simulation.spec import config_of
 from fencepost.model.configuration.cluster.precedence import (
@@ -34,7 +35,7 @@ PRICES = {
     TRANSACTIONS_REPLICATION: "an existing __transaction_state needs a reassignment",
     TRANSACTIONS_MIN_ISR: "an existing __transaction_state needs its own min.insync.replicas changed",
     PLACEMENT: "a reassignment, and traffic between racks",
-    ELR: "see the flaw ELR-CLEARED",
+    ELR: "see the flaws ELR-CLEARED and ELR-REMOVED-REPLICA",
     CONTROLLERS: "more nodes",
     ZOOKEEPERS: "more nodes",
     BROKERS: "more nodes",
@@ -74,10 +75,12 @@ def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, .
         *(Change(name, str(_THREE), str(now)) for name, now in numbers if now < _THREE),
         *[Change(MIN_ISR, "2", str(minimum))] * (minimum < 2),
     )
+    retention = spec.properties.get(RETENTION, str(DEFAULT_RETENTION_MINUTES))
     candidates: list[tuple[bool, tuple[Change, ...]]] = [
         (producer.acks != "all", (Change("acks", "all", producer.acks),)),
         (not producer.enable_idempotence and producer.retries > 0, (Change("enable.idempotence", "true", "false"),)),
         (subject.is_unclean or kafka.unclean_leader_election_enable, (Change(UNCLEAN, "false", "true"),)),
+        (int(retention) <= PAUSE_MINUTES, (Change(RETENTION, str(DEFAULT_RETENTION_MINUTES), retention),)),
         (bool(subject.racks or subject.offsets_racks), (Change(PLACEMENT, "over all racks", "uneven"),)),
         *((now < replicas, (Change(name, str(replicas), str(now)),)) for name, now in numbers),
         (minimum < replicas - 1, (Change(MIN_ISR, str(replicas - 1), str(minimum)),)),

@@ -5,10 +5,11 @@ auto.offset.reset.
 """
 
 from fencepost.harness.advice.assessment import Advice
+from fencepost.harness.advice.releases import DEFAULT_RETENTION_MINUTES, RETENTION
+from fencepost.harness.advice.rows import EXPIRY
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.plurals import count
 
-_RETENTION = "offsets.retention.minutes"
 _RESETS = {
     "latest": "jumps to the end of the log and skips every record that it has not read",
     "earliest": "starts at the beginning of the log and reads every retained record again",
@@ -22,10 +23,9 @@ _ALIASES = {"largest": "latest", "end": "latest", "smallest": "earliest", "begin
 def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[str, str]]:
     """Return (cause, explanation) pairs, then the effect of the reset. auto_offset_reset: None if no file sets it."""
     spec, table = advice.groups[0].subject.spec, advice.table
-    # KIP-186 raised the default from one day to seven in Kafka 2.0.
-    minutes = int(spec.properties.get(_RETENTION, 1440 * (7 if advice.release.version >= (2, 0) else 1)))
+    minutes = int(spec.properties.get(RETENTION, DEFAULT_RETENTION_MINUTES))
     since = "it has had no members" if advice.release.version >= (2, 1) else "it has not committed them"
-    lines = [("expiry", f"A group's offsets expire when {since} for {_minutes(minutes)} ({_RETENTION}={minutes}).")]
+    lines = [("expiry", f"A group's offsets expire when {since} for {_minutes(minutes)} ({RETENTION}={minutes}).")]
     lines.append(("offsets", _of_offsets_topic(advice)))
     truncating = [name for name, row in table.items() if row.records]
     lines.append(
@@ -52,7 +52,7 @@ def _of_offsets_topic(advice: Advice) -> str:
     if replicas > subject.spec.shape.brokers:
         return f"{OFFSETS_TOPIC} needs {replicas} brokers and cannot be created, so no group can commit."
     has = f"{OFFSETS_TOPIC} has {'only ' * (replicas < 3)}{count(replicas, 'replica')}"
-    losing = [name for name, row in table.items() if row.offsets]
+    losing = [name for name, row in table.items() if row.offsets and name != EXPIRY]
     if not losing:
         return f"{has}. No committed offset was lost in these runs."
     return f"{has}. A lost commit ({_from(losing)}) leaves a group with an older offset, or with none."

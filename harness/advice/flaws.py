@@ -257,3 +257,14 @@ def exposures(release: Release, subjects: Sequence[Subject]) -> list[Exposure]:
         if flaw.mode == release.mode and flaw.first <= release.version < flaw.fixed and any(map(flaw.exposes, subjects))
     ]
     return sorted(found, key=lambda exposure: not exposure.confirmed)
+
+
+def removed_replica_warning(release: Release, subjects: Sequence[Subject]) -> str | None:
+    """Warn of ELR-REMOVED-REPLICA if a partition has, or is moving to, fewer replicas than its minimum."""
+    states = [one for subject in subjects if _has_elr(subject) for one in (subject.state, subject.offsets_state) if one]
+    if not release.can_have_elr or all(state.assigned >= state.minimum for state in states):
+        return None
+    return (
+        "a reassignment that ends with fewer replicas than min.insync.replicas can lose the partition "
+        "(ELR-REMOVED-REPLICA); lower that minimum first"
+    )

@@ -17,7 +17,6 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import FAULT, OK
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.vocabulary import FinalRead
 
 _OFFSETS, _METADATA = "CommittedOffsetReadable", "ConsistentCommittedData"
 #: Without idempotence Kafka permits duplicates; the table has a column for them.
@@ -60,7 +59,7 @@ def check_run(spec: RunSpec) -> FailureOutcome:
     outcome = FailureOutcome(
         evidence,
         offsets=DataLoss.KEPT if has_commits else None,
-        duplicates=_has_duplicates(result),
+        duplicates=any(found.rule == _DUPLICATE for one in result.results for found in one.violations),
         is_set_aside=is_set_aside,
     )
     if rule is None:
@@ -98,12 +97,3 @@ def _is_of_offsets(violation: Violation) -> bool:
 def _loss(violations: list[Violation]) -> DataLoss:
     kinds = {NOWHERE.name: DataLoss.NO_COPY, _METADATA: DataLoss.METADATA}
     return max((kinds.get(violation.rule, DataLoss.COPY_LEFT) for violation in violations), default=DataLoss.KEPT)
-
-
-def _has_duplicates(result: RunResult) -> bool:
-    reads = (
-        [record for _, record in event.records]
-        for event in result.events
-        if isinstance(event, FinalRead) and event.type == OK
-    )
-    return any(len(set(records)) < len(records) for records in reads)

@@ -5,9 +5,10 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
-from fencepost.model.configuration.cluster.precedence import ELR, ELR_BY_DEFAULT, Version
+from fencepost.model.configuration.cluster.precedence import ELR, ELR_BY_DEFAULT, UNCLEAN, Version
 from fencepost.model.configuration.known import RELEASE_OF_MODE, TRANSACTION_VERSION
 
+RETENTION, DEFAULT_RETENTION_MINUTES = "offsets.retention.minutes", 7 * 1440
 _PREVOTE = "fencepost.raft.prevote"
 _FIRST_KRAFT: Version = (2, 8)
 #: The first release without ZooKeeper, and with pre-vote (KIP-996) and eligible leader replicas (KIP-966).
@@ -53,4 +54,8 @@ def with_release_defaults(spec: RunSpec, release: Release) -> RunSpec:
         defaults[ELR] = "true"
     if spec.mode == "kraft" and release.version < _FOUR:
         defaults |= {_PREVOTE: "false", TRANSACTION_VERSION: "1"}
+    if release.version < (2, 0):
+        defaults[RETENTION] = "1440"  # KIP-186
+    if release.version < (0, 11):
+        defaults[UNCLEAN] = "true"  # KIP-106
     return replace(spec, properties={**defaults, **spec.properties})

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from fencepost.checkers.core.decision import VALID
 from fencepost.harness.advice.deployment import Deployment
-from fencepost.harness.advice.rows import LOSING_DISKS, LOSING_POWER, RANDOM, ROWS
+from fencepost.harness.advice.rows import EXPIRY, LOSING_DISKS, LOSING_POWER, RANDOM, ROWS
 from fencepost.harness.advice.table import RowResult, Table
 from fencepost.harness.cluster_files.facts import FactName
 
@@ -14,6 +14,7 @@ _WITH_DISK_LOSS = {
     "rolling-restart": ("disk", "controller-disk"),
     "broker": ("disk",),
     "power": ("disk",),
+    "full-disk": ("disk",),
     "controller": ("controller-disk",),
     "rack": ("rack-disks",),
     **dict.fromkeys(
@@ -28,7 +29,7 @@ _WITH_DISK_LOSS = {
     ),
 }
 #: These rows stop no node, or already include the loss of its disk.
-_AS_SIMULATED = ("isolation", "log-dir", "disk", "controller-disk", "rack-disks", "two-nodes-disk")
+_AS_SIMULATED = (EXPIRY, "isolation", "log-dir", "disk", "controller-disk", "rack-disks", "two-nodes-disk")
 #: The rows in which ZooKeeper servers stop. Operators restart them too in a full restart.
 _STOPPING_ZOOKEEPER = frozenset(
     (
@@ -43,8 +44,8 @@ _STOPPING_ZOOKEEPER = frozenset(
         RANDOM,
     )
 )
-#: The rows that need not hit the machine of a broker.
-_NOT_OF_BROKERS = ("controller", "controller-disk", RANDOM)
+#: The rows that do not include the loss of the power or the disk of a broker's machine.
+_MILDER_THAN_A_MACHINE = ("full-disk", "controller", "controller-disk", RANDOM)
 #: If one of these is false, what follows from that is simulated too: the brokers' defaults, or the end of the move.
 SIMULATED_IF_FALSE = (FactName.NO_OTHER_TOPICS, FactName.NO_REASSIGNMENT)
 #: A fact -> the row whose failure is simulated on a whole machine if the fact is false.
@@ -72,7 +73,7 @@ def with_facts(table: Table, deployment: Deployment, of_machines: Table) -> dict
         for row in rows.keys() & relying_rows(name, table):
             is_own_row = whole is not None and row == MACHINE_ROWS[name]
             # The other rows include the failure of one machine, so they are at least as bad.
-            if whole is not None and (is_own_row or (failing and row not in _NOT_OF_BROKERS)):
+            if whole is not None and (is_own_row or (failing and row not in _MILDER_THAN_A_MACHINE)):
                 rows[row] = replace(rows[row], outcomes=(*rows[row].outcomes, *whole.outcomes))
             lacking = [fact for fact in failing if fact.holds is None or not is_own_row]
             if lacking:

@@ -20,7 +20,9 @@ class Row:
     threat: str | None = None
 
 
-RANDOM = "random"
+RANDOM, EXPIRY = "random", "expired-offsets"
+#: How long the group of that row has no members: a long weekend.
+PAUSE_MINUTES = 3 * 1440
 ROWS = {
     row.name: row
     for row in (
@@ -29,9 +31,11 @@ ROWS = {
         Row("isolation", "one broker is cut off from the network"),
         Row("power", "one broker loses power", threat="power-of-one"),
         Row("controller", "one controller or ZooKeeper server fails and keeps its disk", threat="controller"),
+        Row("full-disk", "the disk of one broker is full"),
         Row("log-dir", "one of a broker's log directories is lost", "needs brokers with several log.dirs"),
         Row("disk", "one broker loses its disk", threat="disk-of-one"),
         Row("controller-disk", "one controller or ZooKeeper server loses its disk"),
+        Row(EXPIRY, "a consumer group is stopped for three days", "needs enough brokers for __consumer_offsets"),
         Row("crash-during-maintenance", "one broker is down, and another stops, crashes or is cut off", _TWO),
         Row("power-during-maintenance", "one broker is down, and another loses power", _TWO),
         Row("disk-during-maintenance", "one broker is down, and another loses its disk", _TWO),
@@ -66,7 +70,7 @@ ROWS = {
 }
 #: The rows in which one node fails; and those with one ordinary failure, which may hit a whole rack.
 ONE_NODE = frozenset(
-    ("rolling-restart", "broker", "isolation", "power", "controller", "log-dir", "disk", "controller-disk")
+    ("rolling-restart", "broker", "isolation", "power", "controller", "full-disk", "log-dir", "disk", "controller-disk")
 )
 ONE_FAILURE = ONE_NODE | {"rack"}
 #: The rows of planned work, with at most one failure of a broker during it.
@@ -91,6 +95,7 @@ LOSING_POWER = frozenset(
 )
 LOSING_DISKS = frozenset(
     (
+        "full-disk",
         "log-dir",
         "disk",
         "controller-disk",

@@ -12,6 +12,8 @@ from fencepost.harness.advice.outcome import (
     unknown,
     worse_of,
 )
+from fencepost.harness.advice.releases import DEFAULT_RETENTION_MINUTES, RETENTION
+from fencepost.harness.advice.rows import PAUSE_MINUTES
 from fencepost.harness.advice.scenario_clients import (
     ADMIN,
 )
@@ -19,7 +21,7 @@ from fencepost.harness.advice.scenarios import Scenario
 from fencepost.harness.advice.scripted_run import NoEvidenceError, NotWorstError, ScriptedRun
 from fencepost.harness.debugger.checkpoints import deep_recursion
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.configuration.shape import Shape
 
 #: A power loss keeps a random part of the page cache. Up to this many seeds are tried until it loses the last data.
@@ -52,6 +54,7 @@ def simulate(task: Task) -> FailureOutcome:
         spec,
         mode="zk" if spec.mode == "migration" else spec.mode,
         steady=True,
+        excuses=False,
         properties={**spec.properties, "allow.everyone.if.no.acl.found": "true"},
         consumer_properties={**spec.consumer_properties, "max.poll.records": "1"},
     )
@@ -70,6 +73,8 @@ def simulate(task: Task) -> FailureOutcome:
 
 def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> FailureOutcome:
     """If the order of the repairs may have saved data, further runs try the orders that are worse."""
+    if scenario.is_pause:
+        return _outcome_of_pause(spec, layout, scenario.active)
     run = _started(spec, layout, scenario.active)
     worst = run.outcome(scenario)
     if run.overtaken is not None and DataLoss.KEPT in (worst.records, worst.offsets):
@@ -77,6 +82,13 @@ def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> Failure
     if run.empty_majority() and {worst.records, worst.offsets} & {DataLoss.KEPT, DataLoss.COPY_LEFT}:
         worst = worse_of(worst, _started(spec, layout, scenario.active).outcome(scenario, together=True))
     return worst
+
+
+def _outcome_of_pause(spec: RunSpec, layout: Layout, active: int) -> FailureOutcome:
+    """Days take too long to simulate, so the retention and the pause are shortened by the same factor."""
+    share = min(PAUSE_MINUTES / int(spec.properties.get(RETENTION, DEFAULT_RETENTION_MINUTES)), 2)
+    spec = replace(spec, properties={**spec.properties, RETENTION: "5", "offsets.retention.check.interval.ms": "1000"})
+    return _started(spec, layout, active).outcome_of_pause(int(share * config_of(spec).kafka.offsets_retention_us))
 
 
 def _started(spec: RunSpec, layout: Layout, active: int) -> "ScriptedRun":

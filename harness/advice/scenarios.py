@@ -12,14 +12,14 @@ from operator import gt
 from typing import NamedTuple
 
 from fencepost.harness.advice.layout import Layout
-from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.advice.rows import EXPIRY, ROWS
 from fencepost.harness.cluster_files.machines import Machine
 from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 #: The kinds of failure by the names of their faults, mildest first.
 STOP, CRASH, ISOLATION, POWER, DISK = KINDS = ("shutdown", "kill", "isolate", "power-loss", "wiped-disk")
-LOG_DIRECTORY = "log-directory-failure"
+LOG_DIRECTORY, FULL_DISK = "log-directory-failure", "full-disk"
 LEADER = 0
 PARTITION, OFFSETS_PARTITION = f"{TOPICS[0]}-0", f"{OFFSETS_TOPIC}-0"
 #: These cover the others: a stop or an isolation destroys no more than a crash.
@@ -48,6 +48,7 @@ class Scenario:
     active: the position of the active controller at the start.
     is_settled: the cluster has adjusted to the earlier faults, and page caches are written back, before the last come.
     is_rolling: each of the earlier faults is repaired before the next.
+    is_pause: no node fails, but the consumer group is stopped for days.
     """
 
     last: tuple[Hit, ...]
@@ -55,6 +56,7 @@ class Scenario:
     earlier: tuple[Hit, ...] = ()
     is_settled: bool = True
     is_rolling: bool = False
+    is_pause: bool = False
 
 
 class Entry(NamedTuple):
@@ -70,7 +72,7 @@ def scenarios(layout: Layout, only_key: bool = False) -> dict[str, list[Scenario
     found: dict[str, dict[Scenario, None]] = {name: {} for name in ROWS}
     entries = [
         entry
-        for enumerated in (_alone, _log_directories, _in_pairs, _during_maintenance, _racks, _everywhere)
+        for enumerated in (_alone, _over_time, _log_directories, _in_pairs, _during_maintenance, _racks, _everywhere)
         for entry in enumerated(layout)
     ]
     for entry in sorted(entries, key=lambda entry: not entry.is_key):
@@ -112,6 +114,17 @@ def _alone(layout: Layout) -> Iterator[Entry]:
                     Scenario((Hit(kind, position),), active),
                     kind in _KEY_KINDS and position in (first, layout.quorum[0]) and active == first,
                 )
+
+
+def _over_time(layout: Layout) -> Iterator[Entry]:
+    """A disk fills up, or offsets expire."""
+    active = layout.controllers[0]
+    for position in (LEADER, *layout.replicas[1:2]):
+        yield Entry("full-disk", Scenario((Hit(FULL_DISK, position),), active), position == LEADER)
+    # The broker halts at its next write, which may come before a follower has fetched the last one.
+    yield Entry("full-disk", Scenario((Hit(CRASH, LEADER),), active), True)
+    if layout.offsets:
+        yield Entry(EXPIRY, Scenario((), active, is_pause=True), True)
 
 
 def _log_directories(layout: Layout) -> Iterator[Entry]:

@@ -8,7 +8,7 @@ from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessment import Advice
 from fencepost.harness.advice.fact_words import assumed_line
 from fencepost.harness.advice.obstacles import some
-from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US
+from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US
 from fencepost.harness.advice.summary import Summary
 from fencepost.harness.advice.table import RowResult
 from fencepost.harness.advice.words import GATE_WORDS, downtime_words
@@ -17,9 +17,17 @@ from fencepost.histories.escaping import printable
 from fencepost.histories.plurals import count
 
 MOST_LINES, WIDTH = 30, 80
-_MOST_IN_TABLE, _MOST_IN_PARAGRAPH = 14, 4
+_MOST_IN_PARAGRAPH = 4
+#: The screen always ends with an empty line and a hint.
+_LAST_LINES = 2
 _KEPT, _UNKNOWN, _OFFSETS_LOST, _LOST = _DATA = ("kept", "UNKNOWN", "offsets LOST", "LOST")
-_WITHOUT_GATES = " Any LOST row gives exit code 1, unless --must-survive names the rows that count."
+_WITHOUT_GATES = " Without --must-survive, any LOST row exits with 1."
+_LEGEND = (
+    "A row names what fails, or what one broker loses (power, disk, isolation: its network). "
+    "One more is already down in -maintenance, two in -several-down."
+)
+#: The ways to print the table, the most detailed first: (the columns of downtimes, the lines for each outcome).
+_TABLE_FORMS = ((2, None), (1, None), (0, None), (0, 2), (0, 1))
 #: The parts of the screen, from top to bottom. An empty line follows each of the first three.
 _ACTIONS, _GATES, _TABLE, _END = range(4)
 
@@ -83,25 +91,50 @@ class _Page:
 
 def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = WIDTH) -> list[Line]:
     """Return the lines. What does not fit is counted in the last ones, and left to --verbose."""
-    page = _Page(width)
-    page.add(_ACTIONS, [Line(line.text, summary.verdict, True) for line in page.wrapped(summary.headline)])
-    page.add(_GATES, list(_gates(advice, page)))
-    page.add(_TABLE, [*page.wrapped(f"{around.cluster}; {_topics(advice)}", most=3), *_table(advice, around, page)])
-    page.add(_TABLE, page.wrapped(assumed_line(advice.deployment), "assumed: ", 2))
-    # An empty line and two lines at the end are always needed.
-    left_out = 0
-    for number, text in enumerate(summary.needed, 1):
-        left_out += bool(left_out) or not page.add(_ACTIONS, page.wrapped(f"{text}.", f"  {number}. "), 3)
+    table = advice.table
+    groups_differ = any((row.groups_us or 0) >= UNTIL_REPAIRED_US > (row.writes_us or 0) for row in table.values())
+    forms = _TABLE_FORMS if groups_differ else _TABLE_FORMS[1:]
+    # The changes matter more than the details of the table.
+    for columns, most in forms:
+        page = _Page(width)
+        _add_essentials(page, advice, summary, around.cluster, _condensed(table, around.times, page, columns, most))
+        left_out = _add_changes(page, summary.needed)
+        if not left_out and page.add(_END, [], _LAST_LINES):
+            break
     unshown = [count(left_out, "more change")] if left_out else []
-    page.add(_TABLE, page.wrapped(_unknown(advice), most=2), 3)
-    for text in summary.optional if not summary.needed else ():
-        page.add(_ACTIONS, page.wrapped(f"{text}.", "  optional: "), 3)
-    page.add(_END, [Line(f"replay a loss: {around.replay}", is_command=True)] if around.replay else [], 3)
-    notes = sum(not page.add(_END, page.wrapped(text, "note: ", 3), 3) for text in around.notes)
-    unshown += [count(notes, "more note")] if notes else []
-    gate = "" if advice.plan.gated or advice.verdict != INVALID else _WITHOUT_GATES
-    page.add(_END, page.wrapped(f"--verbose has {joined([*unshown, 'the details'])}.{gate}", most=2))
+    page.add(_TABLE, page.wrapped(_unknown(advice), most=2), _LAST_LINES)
+    if around.replay:
+        page.add(_END, [Line(f"replay a loss: {around.replay}", is_command=True)], _LAST_LINES)
+    if not summary.needed:
+        for text in summary.optional:
+            page.add(_ACTIONS, page.wrapped(f"optional: {text}.", "  "), _LAST_LINES)
+    notes = [text for text in around.notes if not page.add(_END, page.wrapped(text, "note: ", 3), _LAST_LINES)]
+    unshown += [count(len(notes), "more note")] if notes else []
+    is_explained = advice.plan.gated or advice.verdict != INVALID or summary.still_lost or unshown
+    page.add(
+        _END,
+        page.wrapped(f"--verbose has {joined([*unshown, 'the details'])}.{'' if is_explained else _WITHOUT_GATES}"),
+    )
     return page.lines()
+
+
+def _add_essentials(page: _Page, advice: Advice, summary: Summary, cluster: str, table: list[Line]) -> None:
+    page.add(_ACTIONS, [Line(line.text, summary.verdict, True) for line in page.wrapped(summary.headline)])
+    if summary.still_lost:
+        page.add(_ACTIONS, page.wrapped(f"{summary.still_lost}.", "  "))
+    for text in summary.warnings:
+        page.add(_GATES, page.wrapped(f"Warning: {text}.", most=2))
+    page.add(_GATES, list(_gates(advice, page)))
+    page.add(_TABLE, [*page.wrapped(f"{cluster}; {_topics(advice)}", most=3), *table, *page.wrapped(_LEGEND)])
+    page.add(_TABLE, page.wrapped(assumed_line(advice.deployment), "assumed: ", 2))
+
+
+def _add_changes(page: _Page, needed: Sequence[str]) -> int:
+    """Add them in order, and return how many do not fit."""
+    for place, text in enumerate(needed):
+        if not page.add(_ACTIONS, page.wrapped(f"{text}.", f"  {place + 1}. "), _LAST_LINES):
+            return len(needed) - place
+    return 0
 
 
 def _topics(advice: Advice) -> str:
@@ -144,39 +177,29 @@ def _data(row: RowResult) -> str:
     return _UNKNOWN if row.evidence.reasons else _KEPT
 
 
-def _stop(row: RowResult, time_us: int | None, times: int) -> str | None:
+def _stop(row: RowResult, time_us: int | None) -> str | None:
     """Describe a downtime, or return None for one that ends by itself."""
-    if time_us is None or time_us >= UNTIL_REPAIRED_US:
-        return downtime_words(time_us, times)
+    if time_us is None:
+        return "-"
+    if time_us >= UNTIL_REPAIRED_US:
+        return "never resume" if time_us >= PERMANENT_US else "are blocked"
     return _UNKNOWN if row.evidence.reasons else None
 
 
-def _table(advice: Advice, around: Surroundings, page: _Page) -> list[Line]:
-    """Rows with the same outcome share a line. The groups get a column if they stop while writes go on."""
-    table = advice.table
-    differ = any((row.groups_us or 0) >= UNTIL_REPAIRED_US > (row.writes_us or 0) for row in table.values())
-    lines: list[Line] = []
-    for stops, most in ((1 + differ, None), (1, None), (0, None), (0, 3)):
-        lines = _condensed(table, around.times, page, stops, most)
-        if len(lines) <= _MOST_IN_TABLE * max(WIDTH, page.width) // page.width:
-            break
-    return lines
-
-
 def _condensed(table: dict[str, RowResult], times: int, page: _Page, columns: int, most: int | None) -> list[Line]:
-    """columns: how many downtimes are shown, of writes and of groups. most: the lines for each outcome."""
+    """Rows with the same outcome share a line. columns, most: as in `_TABLE_FORMS`."""
 
     def downtimes_us(row: RowResult) -> tuple[int | None, ...]:
         return (row.writes_us, row.groups_us)[:columns]
 
     alike: dict[tuple[str | None, ...], list[str]] = {}
     for name, row in table.items():
-        alike.setdefault((_data(row), *(_stop(row, one, times) for one in downtimes_us(row))), []).append(name)
-    rows = [(["data", "writes stop", "groups stop"][: 1 + columns], "failure")]
+        alike.setdefault((_data(row), *(_stop(row, one) for one in downtimes_us(row))), []).append(name)
+    rows = [(["data", "writes", "groups"][: 1 + columns], "failure")]
     for (data, *stops), names in sorted(alike.items(), key=lambda entry: _DATA.index(entry[0][0])):
         longest_us = [max(downtimes_us(table[name])[place] or 0 for name in names) for place in range(len(stops))]
         cells = [
-            stop or ("up to " * bool(time_us) + downtime_words(time_us, times))
+            stop or (f"pause {downtime_words(time_us, times)}" if time_us else "go on")
             for stop, time_us in zip(stops, longest_us, strict=True)
         ]
         rows.append(([str(data), *cells], ", ".join(_name(name, table[name]) for name in names)))

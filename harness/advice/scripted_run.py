@@ -15,6 +15,7 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.advice.copies import Copies
 from fencepost.harness.advice.downtime import controller_outage_us, longest_outages_us, waits_of
 from fencepost.harness.advice.driver import Driver
+from fencepost.harness.advice.guarantees import check_guarantees
 from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.outcome import (
     PERMANENT_US,
@@ -134,6 +135,20 @@ class ScriptedRun:
             away=OutageStats.of(found),
             spec=driver.spec() if outcome.loss else None,
         )
+
+    def outcome_of_pause(self, pause_us: int) -> FailureOutcome:
+        """The group's only member goes away, and its offset is read when the group has been empty for this time."""
+        consumer, config = self._cluster.clients[CONSUMER].consumer, config_of(self._spec)
+        if consumer.member is None:
+            raise NoEvidenceError("the group had no member before its pause")
+        consumer.member.close(leave=False)
+        consumer.member = None
+        if config.client.uses_consumer_protocol:
+            # There the retention begins with the commit, but no offset of a member expires.
+            self._driver.sleep(max(config.kafka.group_consumer_session_timeout_us + self._waits.detect_us, pause_us))
+        else:
+            self._driver.sleep(config.client.session_timeout_us + pause_us)
+        return self._read_back(had_empty_leader=False, writes_us=0, groups_us=0)
 
     def _outages(self, from_us: int) -> list[Outage]:
         return [
@@ -383,13 +398,10 @@ class ScriptedRun:
             evidence.gap("the cluster did not recover after the repair, so its data could not be read")
             gone = [record for record in acknowledged if not copies.has_copy(record)]
             return replace(outcome, records=self._loss(gone), writes_us=PERMANENT_US, example=self._example(gone))
-        present = [record for _, record in read.records]
-        missing = [record for record in acknowledged if record not in present]
+        found = check_guarantees(driver.header, self._cluster.recorder.events)
+        evidence.gap(*found.gaps)
         outcome = replace(
-            outcome,
-            records=self._loss(missing),
-            duplicates=len(set(present)) < len(present),
-            example=self._example(missing),
+            outcome, records=self._loss(found.lost), duplicates=found.has_duplicates, example=self._example(found.lost)
         )
         return self._with_offsets(outcome) if self._has_groups else outcome
 

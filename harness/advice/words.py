@@ -101,7 +101,7 @@ def _changes(group: Assessment, times: int, deployment: Deployment) -> list[Sect
     for number, improvement in enumerate(group.improvements, 1):
         lines += [
             (f"{number}.", joined(change_words(change, subject) for change in improvement.changes)),
-            ("  helps", gains(improvement)),
+            ("  helps", "; ".join(f"{what} in {some(names)}" for what, names in gains(improvement))),
             ("  costs", _costs(improvement, times)),
         ]
     saved = {name for improvement in group.improvements for name in improvement.saves}
@@ -149,8 +149,14 @@ def _place(change: Change, subject: Subject) -> str:
     return " on all nodes" if Holder.BROKER in holders else " on the controllers"
 
 
-def gains(improvement: Improvement) -> str:
-    """Say in which rows an improvement helps, the greatest gain first."""
+def when(names: Sequence[str]) -> str:
+    """Describe rows by the failure of the first: "if one broker loses power (and in 2 more rows)"."""
+    first = "with random faults" if names[0] == RANDOM else f"if {ROWS[names[0]].failure}"
+    return f"{first} (and in {count(len(names) - 1, 'more row')})" if len(names) > 1 else first
+
+
+def gains(improvement: Improvement) -> list[tuple[str, Sequence[str]]]:
+    """Return each gain of an improvement with its rows, the greatest gain first."""
     milder = [
         (words, [name for name, its in improvement.softens.items() if its == how])
         for how, words in (
@@ -159,11 +165,8 @@ def gains(improvement: Improvement) -> str:
             (COPY_LEFT, "a copy is left"),
         )
     ]
-    return "; ".join(
-        f"{what} in {some(names)}"
-        for what, names in (("no loss", improvement.saves), *milder, ("no duplicates", improvement.deduplicates))
-        if names
-    )
+    every = (("no loss", improvement.saves), *milder, ("no duplicates", improvement.deduplicates))
+    return [(what, names) for what, names in every if names]
 
 
 def _costs(improvement: Improvement, times: int) -> str:

@@ -2,6 +2,7 @@
 
 import contextlib
 import textwrap
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -38,12 +39,17 @@ _SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
 
 _ROWS = Name("row,...", lambda _: ROWS, "broker,disk", many=True)
 _FACTS = Name("fact,...", lambda _: [name.value for name in FactName], "separate-machines", many=True)
-_ROW_LIST = "\b\nRows:\n" + "\n".join(
-    textwrap.wrap(", ".join(ROWS), 76, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
-)
 
 
-@click.command(short_help="Answer whether your cluster can lose data, and what to change.", epilog=_ROW_LIST)
+def _listing(title: str, names: Iterable[str]) -> str:
+    lines = textwrap.wrap(", ".join(names), 76, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
+    return "\n".join(("\b", f"{title}:", *lines))
+
+
+_LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
+
+
+@click.command(short_help="Answer whether your cluster can lose data, and what to change.", epilog=_LISTS)
 @Option("--must-survive", _ROWS, "For CI: exit with 1 only if one of these rows loses data.", multiple=True)
 @Option("--must-stay-writable", _ROWS, "For CI: likewise if writes do not resume without a repair.", multiple=True)
 @Option("--assume", _FACTS, "Vouch for facts that the files do not show, or that differ in production.", multiple=True)

@@ -72,6 +72,8 @@ class Answer:
         """Return the headline with the needed changes, and the gates."""
         summary = self.summary
         lines = [(f"{number}.", text) for number, text in enumerate(summary.needed, 1)]
+        lines[:0] = [("", summary.still_lost)] if summary.still_lost else []
+        lines += [("warning", text) for text in summary.warnings]
         return [Section(summary.headline, lines=lines), *words.gates_section(self.advice)]
 
     @property
@@ -238,6 +240,7 @@ def to_data(answer: Answer) -> dict[str, Any]:
         "headline": summary.headline,
         "needed": summary.needed,
         "optional": summary.optional,
+        "warnings": summary.warnings,
         "without_effect": answer.without_effect,
         **advice_data(advice, answer.times),
         "judged": answer.cluster.to_data(),

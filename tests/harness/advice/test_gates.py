@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from advice_clusters import Advise, rows_of, written
 
+from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
 from fencepost.harness.advice import assessment
 from fencepost.histories.errors import InputError
 
@@ -175,3 +176,38 @@ def test_earlier_results_are_gone_before_the_simulation_starts(
     assert (advise("disk", "--junit", path)[0], path.exists()) == (0, True)
     monkeypatch.setattr(assessment, "advise", fail)
     assert ("stopped" in advise("disk", "--junit", path)[2], path.exists()) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("options", "minutes", "code"),
+    [
+        ((), "4000", 1),
+        ((), "4600", 0),
+        (("--consumer-property", "group.protocol=consumer"), "4000", 1),
+        (("--consumer-property", "group.protocol=consumer"), "4600", 0),
+        (("--mode", "zk", "--kafka-version", "1.0"), None, 1),
+        (("--mode", "zk", "--kafka-version", "2.0"), None, 0),
+    ],
+)
+def test_offsets_must_outlast_a_long_weekend(advise, options, minutes, code):
+    retention = {"offsets_retention_minutes": minutes} if minutes else {}
+    found, printed, _ = advise("expired-offsets", *options, changes=True, **retention)
+    assert (found, "Set offsets.retention.minutes=10080" in printed) == (code, bool(code))
+
+
+@pytest.mark.parametrize(("minimum", "code"), [("2", 0), ("3", 1)])
+def test_a_full_disk_takes_a_broker_away(advise: Advise, minimum: str, code: int) -> None:
+    assert advise("full-disk", SURVIVES, "full-disk", WRITABLE, "full-disk", min_insync_replicas=minimum)[0] == code
+
+
+@pytest.mark.parametrize(("release", "code"), [("0.10", 1), ("0.11", 0)])
+def test_elections_were_unclean_by_default_before_0_11(advise: Advise, release: str, code: int) -> None:
+    assert advise("full-restart", "--mode", "zk", "--kafka-version", release)[0] == code
+
+
+def test_no_row_passes_without_the_checker_of_client_guarantees(
+    advise: Advise, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(ClientGuarantees, "finish", lambda _: 1 / 0)
+    code, printed, _ = advise("broker")
+    assert (code, "ZeroDivisionError" in printed) == (2, True)

@@ -88,6 +88,7 @@ def failures(cluster: Cluster) -> dict[str, Failure]:
     return {
         "broker": Failure(0, 1, "nothing"),
         "isolation": Failure(0, 1, "nothing"),
+        "full-disk": Failure(0, 1, "nothing"),
         "power": Failure(0, 1, "cache"),
         "disk": Failure(0, 1, "disk"),
         "crash-during-maintenance": Failure(1, 1, "nothing"),

@@ -37,7 +37,7 @@ def test_it_begins_with_what_to_do(advise: Advise, replicas: str, minimum: str, 
     )
     first, second, *_ = printed.splitlines()
     assert (first[: len(headline)], second[: len(change)], error) == (headline, change, "")
-    assert printed.index("Gates PASSED") < printed.index("writes stop  failure")
+    assert printed.index("Gates PASSED") < printed.index("data  writes")
 
 
 def test_a_setting_without_effect_comes_before_other_changes(advise: Advise) -> None:
@@ -71,7 +71,9 @@ def test_any_answer_fits_one_screen(kinds: int) -> None:
     table = {name: RowResult((one,)) for name, one in zip(ROWS, cycle(outcomes[:kinds]), strict=False)}
     groups = [Assessment(Subject(cluster(), tuple(f"{'topic' * 40}{one}" for one in range(9))), table)] * 3
     plan = Plan(range(1), 1, Path(), must_survive=tuple(ROWS), must_stay_writable=tuple(ROWS)[:-1])
-    summary = Summary("one-failure", INVALID, "Change needed.", ("a long change " * 40,) * 9, ())
+    summary = Summary(
+        "one-failure", INVALID, "Change needed.", ("a long change " * 40,) * 9, (), warnings=("a warning " * 30,) * 2
+    )
     lines = [
         line.text
         for line in screen(
@@ -83,3 +85,27 @@ def test_any_answer_fits_one_screen(kinds: int) -> None:
     assert len(lines) <= MOST_LINES
     assert max(map(len, lines)) <= WIDTH
     assert (lines[1][:11], "more changes" in lines[-1]) == ("  1. a long", True)
+
+
+def test_a_first_line_that_asks_for_no_change_explains_exit_code_1(advise: Advise) -> None:
+    rows = "power,disk,power-everywhere"
+    code, printed, _ = advise(rows)
+    first = printed.splitlines()[0]
+    assert (code, first.startswith("No change needed")) == (1, True)
+    assert "still lost if all brokers lose power at once" in " ".join(printed.split())
+    assert advise(rows, *first.split()[-2:])[0] == 0
+
+
+def test_a_first_line_that_asks_for_a_change_explains_exit_code_0(advise: Advise) -> None:
+    code, printed, _ = advise("broker,disk", "--must-survive", "broker", default_replication_factor="1")
+    assert (code, printed.splitlines()[0].endswith("The gates pass.")) == (0, True)
+
+
+@pytest.mark.parametrize(
+    ("release", "replicas", "warns"), [("4.4", "1", True), ("4.4", "3", False), ("3.9", "1", False)]
+)
+def test_it_warns_of_eligible_replicas_that_are_removed(
+    advise: Advise, release: str, replicas: str, warns: bool
+) -> None:
+    printed = advise("broker", "--kafka-version", release, default_replication_factor=replicas)[1]
+    assert ("ELR-REMOVED-REPLICA" in printed) == warns
