@@ -42,6 +42,11 @@ PRODUCER_EXPIRED = Reason(
 OVERTAKEN_BATCH = Reason(
     "overtaken-batch", "A leader without state for a producer accepted a later batch first (KAFKA-14359)."
 )
+UNANSWERED_ATTEMPT = Reason(
+    "unanswered-attempt",
+    "A client repeated a deletion, and its first attempt deleted the next topic of that name.",
+    True,
+)
 LOST_WITH_LOG = Reason("lost-with-log", "An expected loss took the records, markers or state that the rule rests on.")
 UNCLEAN_ELECTION = Reason("unclean-election-asked-for", "An administrator requested an unclean election.")
 QUORUM_WIPED = Reason("quorum-lost-its-disks", "So many voters lost their disks that a majority lacks the metadata.")
@@ -91,6 +96,7 @@ REASONS = (
     NOT_OBSERVED,
     PRODUCER_EXPIRED,
     OVERTAKEN_BATCH,
+    UNANSWERED_ATTEMPT,
 )
 
 

@@ -36,96 +36,15 @@ With min.insync.replicas=1, the violation names that setting.
 Topic deletions are checked at the end of the history, in `committed_records`.
 """
 
-from dataclasses import dataclass
-
-from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause, majority_can_forget
-from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView, Removal
+from fencepost.checkers.state.admin_requests import AdminRequests
+from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault, LogEntry
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.vocabulary import DeleteTopic, ElectLeader
-
-
-@dataclass(slots=True)
-class AdminRequest:
-    """An administrator's request. invoked, completed: event indexes. An open one has no `completed` or `outcome`."""
-
-    invoked: int
-    invoked_us: int
-    completed: int | None = None
-    outcome: str | None = None
-    topic_id: str | None = None
-
-
-class AdminRequests(Consumer):
-    """The administrators' requests: unclean elections by partition, and deletions by topic."""
-
-    def __init__(self) -> None:
-        self._open: dict[int, AdminRequest] = {}
-        self._elections: dict[str, list[AdminRequest]] = {}
-        self._deletions: dict[str, list[AdminRequest]] = {}
-
-    @handles()
-    def take(self, event: ElectLeader | DeleteTopic) -> None:
-        """Record an invocation or a completion."""
-        if event.type != INVOKE:
-            if (request := self._open.pop(event.process, None)) is not None:
-                request.completed, request.outcome, request.topic_id = event.index, event.type, event.topic_id
-        elif isinstance(event, DeleteTopic) or event.election_type.lower() == "unclean":
-            request = self._open[event.process] = AdminRequest(event.index, event.time_us)
-            requests = self._deletions if isinstance(event, DeleteTopic) else self._elections
-            requests.setdefault(event.key, []).append(request)
-
-    def unclean_election(self, key: str, election: Election) -> tuple[AdminRequest | None, AdminRequest | None]:
-        """Return the request behind an unclean election as (certain, None), or as (None, indeterminate or None)."""
-        indeterminate = None
-        for request in self._elections.get(key, ()):
-            if request.invoked > election.event or request.outcome == FAIL:
-                continue
-            if request.outcome == OK and request.completed is not None and request.completed < election.event:
-                continue
-            if request.outcome != INFO:
-                return request, None
-            indeterminate = request
-        return None, indeterminate
-
-    def deletion(self, topic: str, topic_id: str, created: int, removal: Removal) -> AdminRequest | None:
-        """Return a deletion request that did not fail and named the topic while it had this id, or None.
-
-        The response may have the id of a later topic with the same name: the client retried after a lost response, and
-        so deleted both topics.
-        """
-        for request in self._deletions.get(topic, ()):
-            if request.outcome == FAIL or request.invoked > removal.event:
-                continue
-            was_open = request.completed is None or removal.event < request.completed
-            if request.topic_id is not None and request.topic_id != topic_id and not was_open:
-                continue
-            if request.outcome == OK and request.completed is not None and request.completed < created:
-                continue
-            return request
-        return None
-
-    def deletions_of(self, topic: str, topic_id: str, created: int) -> list[AdminRequest]:
-        """Return the deletion requests that did not fail and may have named the topic while it had this id."""
-        return [
-            request
-            for request in self.deletions(topic)
-            if (not topic_id or request.topic_id in (None, topic_id))  # a real cluster's history has no metadata
-            and not (request.outcome == OK and request.completed is not None and request.completed < created)
-        ]
-
-    def is_deletion_requested(self, topic: str, topic_id: str, created: int) -> bool:
-        """Whether `deletions_of` has a request."""
-        return bool(self.deletions_of(topic, topic_id, created))
-
-    def deletions(self, topic: str) -> list[AdminRequest]:
-        """Return the deletion requests for that topic name that did not fail."""
-        return [request for request in self._deletions.get(topic, ()) if request.outcome != FAIL]
 
 
 class LossCauses:

@@ -223,6 +223,10 @@ class MetadataView(Consumer):
         """Whether the broker is registered and not fenced."""
         return broker in self.brokers and not self.brokers[broker].fenced
 
+    def name_of(self, topic_id: str) -> str:
+        """Return the name of a topic that was created."""
+        return self._topic_names[topic_id]
+
     def ids_of(self, topic: str) -> list[str]:
         """Return the ids that topics of this name have had, the oldest first."""
         return [topic_id for topic_id, name in self._topic_names.items() if name == topic]

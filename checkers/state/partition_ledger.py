@@ -178,6 +178,10 @@ class PartitionLedger:
     def is_committed(self, entry: LogEntry) -> bool:
         return entry.offset < len(self.committed) and self.committed[entry.offset] is entry
 
+    def is_abandoned(self, entry: LogEntry) -> bool:
+        """Whether a later leader has started without the entry."""
+        return any(start.follows(entry) and not start.holds(entry) for start in self.starts)
+
     def committed_before(self, epoch: int) -> list[LogEntry]:
         """Return the entries that the leaders of earlier epochs committed. The leader of `epoch` must have them.
 

@@ -9,8 +9,9 @@ from typing import Any
 
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
-from fencepost.checkers.state.loss_causes import AdminRequests, LossCauses
+from fencepost.checkers.state.loss_causes import LossCauses
 from fencepost.checkers.state.metadata_view import MetadataView, identity
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault, LogEntry, ReplicaLog
@@ -37,7 +38,7 @@ class ReplicaState(Consumer):
         #: If so, a voter whose disk was replaced no longer votes.
         self._voters_can_change = voters_can_change
         self.view = view
-        self.requests = AdminRequests()
+        self.requests = AdminRequests(view)
         self.causes = LossCauses(self.view, self.requests, voters)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}

@@ -6,11 +6,11 @@ from typing import NoReturn
 from fencepost.checkers.core.routing import Consumer, Handler
 from fencepost.checkers.core.rule import KRAFT
 from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.admin_requests import AdminRequest
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
 from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.ledger import Ledger
-from fencepost.checkers.state.loss_causes import AdminRequest
 from fencepost.checkers.state.metadata_branches import MetadataBranches
 from fencepost.checkers.state.metadata_view import MetadataView, topic_of
 from fencepost.checkers.state.timeline import Timeline
@@ -70,6 +70,14 @@ class SharedState:
             if starts and max(min(starts), created.get(topic_id, 0)) <= until and since <= created.get(successor, NOW):
                 return True
         return False
+
+    def has_lasted(self, creation: ev.CreateTopic) -> bool:
+        """Whether the topic that an acknowledged creation made still exists, and nobody may be deleting it.
+
+        The topic is known by its id, because the response can arrive when another topic has its name.
+        """
+        created = self.metadata.created.get(creation.topic_id or "", creation.index)
+        return creation.topic_id not in self.metadata.removed and not self.may_be_deleted(creation.key, created + 1)
 
     def _deletions(self, topic: str, topic_id: str) -> list[AdminRequest]:
         """Return the requests that may be deleting a topic, or have deleted it.
@@ -142,7 +150,7 @@ _PARTS = (
     "exchanges",
 )
 _BUILT_ON = {
-    "metadata": ("ledger", "transaction_logs"),
+    "metadata": ("requests", "ledger", "transaction_logs"),
     "requests": ("ledger", "transaction_logs"),
     "ledger": ("transaction_logs",),
     "voters": ("faults",),

@@ -84,7 +84,7 @@ class Survivors:
         if requests and requests[-1].time_us >= self._state.metadata.created_us[name]:
             return True
         has_begun = any(stop.topic_id == topic_id and stop.deleted for stop in timeline.all(ev.ReplicaStopped))
-        return has_begun and any(request.type == INFO for request in requests)
+        return has_begun and any(request.may_act_later for request in requests)
 
     def no_leader(self, name: str) -> Cause:
         """Explain why no surviving node can lead a partition. A topic that is being deleted has no leaders."""

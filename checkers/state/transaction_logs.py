@@ -41,6 +41,14 @@ class Written:
         """The producer id and the epoch."""
         return self.producer_id, self.producer_epoch
 
+    @property
+    def is_void(self) -> bool:
+        """Whether it is only in the uncommitted log of a deposed leader.
+
+        It then shows what that leader received and decided, but is no fact about its partition or its transaction.
+        """
+        return self.replicated is None and self.partition.is_abandoned(self.entry)
+
 
 class Appended(Written):
     """A transactional record, or a marker.
@@ -176,6 +184,10 @@ class TransactionLogs(Consumer):
             if each.entry.offset < high_watermark and log.holds(each.entry):
                 each.replicated = event
         waiting[:] = [each for each in waiting if each.replicated is None]
+
+    def effective(self) -> list[Appended]:
+        """Return the records and markers that are not void, in the order of time."""
+        return [each for each in self.appended.values() if not each.is_void]
 
     def appended_for(self, transactional_id: str) -> list[Appended]:
         """Return the records and markers of an id on all leaders, in the order of time."""

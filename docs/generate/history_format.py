@@ -67,7 +67,8 @@ def render() -> str:
         "## Events",
         "The first four fields are required. Numbers are integers.",
         "\n".join(f"- `{name}`: {text}" for name, text in re.findall(r"(?m)^ *(\w+): (.*)", Event.__doc__ or "")),
-        "An `info` is an indeterminate result, and its process id is never used again. Here a client writes a "
+        "An `info` is an indeterminate result, and its process id is never used again. If a retry succeeds, its "
+        "`ok` has the number of `unanswered` attempts, which can still take effect. Here a client writes a "
         "record, its leader is killed, and another broker takes over:",
         _example(),
         "The tables below list the fields of each event's `value`, and as `epochs.NAME` those of its `epochs`.",

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 
+from fencepost.histories.event import INFO
 from fencepost.histories.vocabulary.declaration import (
     EMPTY,
     SOME,
@@ -20,6 +21,17 @@ Records = Sequence[tuple[int, str]]
 
 class KafkaOperation(Operation, section=Section.OPERATIONS):
     """An operation of a Kafka client."""
+
+    @property
+    def open_attempts(self) -> int:
+        """How many attempts of a successful operation can still take effect. Earlier releases have only `repeated`."""
+        value = self.value or {}
+        return int(value.get("unanswered", 1 if value.get("repeated") else 0))
+
+    @property
+    def may_act_later(self) -> bool:
+        """Whether an attempt can take effect after this completion."""
+        return self.type == INFO or self.open_attempts > 0
 
 
 class KeyedOperation(KafkaOperation):
@@ -44,6 +56,7 @@ class Produce(KeyedOperation, f="produce", key="partition"):
     acks: int
     idempotent: bool = False
     retries: bool = False
+    unanswered: int = 0
     base_offset: int | None = None
     offsets: Sequence[int] | None = None
     leader_epochs: Sequence[int] = SOME
@@ -118,6 +131,7 @@ class Subscribe(KeyedOperation, f="subscribe", key="group"):
     """`ok` adds the assignment."""
 
     topics: Sequence[str]
+    unanswered: int = 0
     assignment: Sequence[str] | None = None
     member: str | None = None
     consumer: str | None = None
@@ -157,6 +171,7 @@ class Administration(KeyedOperation):
     """An operation of an administrator."""
 
     quiet: str | None = None
+    unanswered: int = 0
 
 
 class TopicChange(Administration, key="topic"):

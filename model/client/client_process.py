@@ -11,7 +11,7 @@ An operation with `repeat_until_us` is invoked again if it is abandoned before t
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from fencepost.histories.event import INFO, INVOKE
+from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder
 from fencepost.model.client.classification import FINAL_READS, JOIN, READS, is_definite, outcome, outcome_without_answer
 from fencepost.model.client.connections import Connections
@@ -211,6 +211,8 @@ class ClientProcess(Node):
         if operation.owner is not None:
             operation.owner(whole)
             return
+        if type_ == OK and operation.open_attempts and operation.f not in READS:
+            whole = {**whole, "unanswered": operation.open_attempts}
         self._open = None
         self._recorder.client(
             self.scheduler.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs or None
@@ -251,6 +253,8 @@ class ClientProcess(Node):
         if definite:
             operation.in_doubt -= 1
             operation.refusal = error
+        else:
+            operation.open_attempts += 1
         return definite
 
     def refuse(self, operation: Operation, request: str, error: str) -> None:

@@ -20,13 +20,27 @@ class Operation:
     f, key, value: the fields of its invocation in the history.
     is_open: it has not completed. Responses that arrive after the completion are ignored.
     in_doubt: the number of attempts that may have taken effect.
+    open_attempts: the number of those that have ended without a definite answer.
     refusal: the last error that proved that an attempt had no effect.
     lookups: the number of consecutive failures to find or reach the leader or coordinator.
     absences: the number of consecutive metadata responses without the partition.
     owner: set if it is a step of another operation. It is then not recorded, and `owner` gets its result.
     """
 
-    __slots__ = ("absences", "data", "f", "in_doubt", "is_open", "key", "lookups", "owner", "refusal", "timer", "value")
+    __slots__ = (
+        "absences",
+        "data",
+        "f",
+        "in_doubt",
+        "is_open",
+        "key",
+        "lookups",
+        "open_attempts",
+        "owner",
+        "refusal",
+        "timer",
+        "value",
+    )
 
     def __init__(self, data: dict[str, Any]) -> None:
         self.data = data
@@ -35,6 +49,7 @@ class Operation:
         self.value: dict[str, Any] = {}
         self.is_open = True
         self.in_doubt = 0
+        self.open_attempts = 0
         self.refusal: str | None = None
         self.lookups = 0
         self.absences = 0

@@ -37,6 +37,10 @@ class ProducerHistory(PartitionHistory):
         written = {"state": state, "why": why, "partitions": list(partitions), "timeout_us": timeout_us, **place}
         self.observe("txn-state-written", 1, "app", written, coordinator_epoch=1, **PRODUCER)
 
+    def commits_states(self) -> None:
+        value = {"topic_id": "state", "high_watermark": self._offsets[HOME], "role": "leader"}
+        self.observe("high-watermark", 1, HOME, value, leader_epoch=0)
+
     def batch(self) -> None:
         self._append(KEY, producer=[7, 0, 0], transactional=True)
 

@@ -94,6 +94,8 @@ class KeptWrites(BaseChecker):
         answer = event if event.type == OK else None
         if isinstance(invocation, _Writing):
             self._note(_values_written(invocation), invocation, answer)
+            if isinstance(answer, _Writing) and answer.may_act_later:
+                self._note(_values_written(invocation), invocation, None)
             if isinstance(invocation, ev.CommitOffsets) and isinstance(answer, ev.CommitOffsets):
                 self._balance.acknowledged(invocation, answer)
         elif isinstance(event, ev.Txn):

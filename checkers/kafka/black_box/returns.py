@@ -22,7 +22,7 @@ from fencepost.checkers.state.event_index import NOW, EventIndex
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INFO, OK, Event
+from fencepost.histories.event import OK, Event
 
 RETURNS = timed_rule("ServerEventuallyReturns", "After the faults, every server runs, and every broker answers.")
 
@@ -122,6 +122,6 @@ def _last_states(events: EventIndex) -> Iterator[ev.LeaderSeen]:
     for seen in events.all(ev.LeaderSeen):
         reports.setdefault((seen.key, seen.topic_id), []).append(seen)
     for (key, _), own in reports.items():
-        deletions = events.later(own[0].index, ev.DeleteTopic, key=topic_of(key))
-        if not any(deletion.type in (OK, INFO) for deletion in deletions):
+        deletions = events.all(ev.DeleteTopic, key=topic_of(key))
+        if not any(one.may_act_later or (one.type == OK and one.index > own[0].index) for one in deletions):
             yield max(own, key=lambda seen: (seen.leader_epoch, seen.told_by == seen.node, seen.index))

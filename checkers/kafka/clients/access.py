@@ -28,7 +28,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.acl_patterns import covers
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 
 DENIAL = Rule(
@@ -125,7 +125,7 @@ class DenialEnforced(BaseChecker):
             self._in_force.pop(denial, None)
         else:
             denied = self._deleting.pop(event.process, None)
-            if denied is not None and (event.type == INFO or event.repeated):
+            if denied is not None and event.may_act_later:
                 self._in_doubt.add(denied)
 
     # --- the clients' results -------------------------------------------------------------------------------------

@@ -105,7 +105,7 @@ class ConsultedAcls(BaseChecker):
             self._deleting[event.process] = event.key, _acl(event)
             self._acls.get(event.key, {}).pop(_acl(event), None)
         elif (acl := self._deleting.pop(event.process, None)) is not None:
-            over = NEVER if event.type == INFO or event.repeated else event.index
+            over = NEVER if event.may_act_later else event.index
             self._deleted[acl] = max(over, self._deleted.get(acl, over))
 
     @handles(INFO)

@@ -239,7 +239,7 @@ class FalseRefusals(BaseChecker):
         if event.type == INVOKE:
             self._is_late[process], self._invoked[process] = self._has_recovered, event
         elif event.type == OK:
-            if isinstance(event, ev.CreateTopic) and self._heal is None:
+            if isinstance(event, ev.CreateTopic) and self._heal is None and self.state.has_lasted(event):
                 self._created[key] = event
             elif isinstance(event, ev.Produce) and event.idempotent and event.acks == ev.ACKS_ALL:
                 self._last_writes[writer] = event
@@ -256,7 +256,7 @@ class FalseRefusals(BaseChecker):
     def _lasting(self, topic: str) -> ev.CreateTopic | None:
         """Return the creation of a topic that has existed ever since."""
         created = self._created.get(topic)
-        return None if created is None or self.state.may_be_deleted(topic, created.index) else created
+        return created if created is not None and self.state.has_lasted(created) else None
 
     def _overtaking(self, event: Event) -> Cause:
         """A leader without state for a producer accepts any sequence, and then refuses the batches before it."""
@@ -312,10 +312,9 @@ class FalseRefusals(BaseChecker):
     def _has_leader_lacked(self, refused: ev.Produce, last: ev.Produce | None) -> bool:
         """Whether a leader began without a record of the refused write, or of the client's last acknowledged one."""
         return any(
-            start.follows(entry) and not start.holds(entry)
+            partition.is_abandoned(entry)
             for record in (*refused.records, *(last.records if last else ()))
             for partition, entry in self.state.ledger.written(refused.key, record)
-            for start in partition.starts
         )
 
 

@@ -185,7 +185,7 @@ class ClientMetadata(BaseChecker):
         """Return the two events between which the record was written, and whether its write is indeterminate."""
         known = self._writes.get((record.f, record.key), ())
         writes = [write for write in known if _may_be(write, record)] or [
-            write for write in known if _may_be_first_copy(write, record)
+            write for write in known if _may_be_first_copy(write, record) or _may_be_late_attempt(write, record)
         ]
         succeeded = [write for write in writes if write.success is not None]
         if record.f == "delete-topic" and self._with_zookeeper:
@@ -264,7 +264,9 @@ def _may_be(write: _Write, record: _Record) -> bool:
 def _may_be_late_attempt(write: _Write, record: _Record) -> bool:
     """Whether the record may come from an attempt that the client gave up, but that another broker still had."""
     success = write.success
-    return isinstance(success, ev.AlterConfig) and success.repeated and success.index < record.committed.index
+    if success is None or not success.may_act_later or record.committed.index < success.index:
+        return False
+    return _may_be(write, record) if isinstance(success, ev.AlterConfig) else success.topic_id != record.details[0]
 
 
 def _may_be_first_copy(write: _Write, record: _Record) -> bool:

@@ -34,7 +34,7 @@ from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 
 METADATA = Rule(
@@ -164,7 +164,7 @@ class ZkCaches(RowChecker):
 
     @handles()
     def _on_notified_change(self, event: ev.AlterConfig | ev.AclChange) -> None:
-        if event.type == INFO or (isinstance(event, ev.AlterConfig | ev.DeleteAcl) and event.repeated):
+        if event.may_act_later:
             self._unnotified.add(event.key)
         elif event.type == INVOKE:
             self._open[event.process] = event

@@ -164,8 +164,7 @@ class MetadataEntries(BaseChecker):
         elif event.type == OK and isinstance(event, ev.EntriesRead):
             self._check_read(request, event)
         elif event.type == OK and event.f != "delete-topic":  # on ZooKeeper its settings go after the response
-            is_repeated = isinstance(event, ev.SettingChange | ev.DeleteAcl) and event.repeated
-            request.ended = None if is_repeated else event.index
+            request.ended = None if event.may_act_later else event.index
             self._check_write(request, event)
 
     def _check_read(self, request: _Request, event: ev.EntriesRead) -> None:

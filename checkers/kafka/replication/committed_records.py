@@ -15,6 +15,9 @@ permits a loss, the violation names the setting.
 indeterminate request may arrive at any later time. ZooKeeper deletes by name, so until a migration is finalised, the
 removal of a later topic of a requested name is counted as not checked.
 
+*TopicLastsUntilDeleted.* If a client's retry has succeeded, each of its unanswered attempts can still delete one later
+topic of that name. That is an expected loss.
+
 `state.loss_causes` finds the cause of any other loss.
 """
 
@@ -25,9 +28,8 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_RECORDS, MIGRATION, WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import DELETED_TOPIC
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, UNANSWERED_ATTEMPT, Cause
 from fencepost.checkers.state.ledger import Ledger, RecordLoss
-from fencepost.checkers.state.metadata_view import Removal
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -87,7 +89,7 @@ class CommittedRecords(BaseChecker):
             for partition in self.state.ledger.partitions.values():
                 self.compared(COMPLETENESS, len(partition.starts))
                 self.compared(NOWHERE, len(partition.starts))
-                self._check_removal(partition, self._last)
+                self._check_removal(partition)
         return super().finish()
 
     def _report(self, loss: RecordLoss) -> None:
@@ -109,33 +111,40 @@ class CommittedRecords(BaseChecker):
                 cause=loss.cause,
             )
 
-    def _check_removal(self, partition: PartitionLedger, event: Event) -> None:
+    def _check_removal(self, partition: PartitionLedger) -> None:
         removal, mode = self.state.metadata.removed.get(partition.topic_id), self.header.mode
         if removal is None or mode == ZK or not self.is_new(partition.topic_id):
             return
         self.compared(LASTS)
         created, requests = self.state.metadata.created.get(partition.topic_id, 0), self.state.requests
-        if requests.deletion(partition.topic, partition.topic_id, created, removal) or self._is_left_behind(removal):
+        request = requests.deletion(partition.topic, partition.topic_id, created, removal)
+        applied = self.state.timeline.last(removal.event + 1, MetadataApplied)
+        assert applied is not None
+        if (request is not None and not request.is_leftover) or _is_handover(applied):
             return
+        earlier = [one for one in requests.deletions(partition.topic) if one.invoked < removal.event]
         steps = self.state.timeline.earlier(created, MigrationStep)
         is_by_name = mode == MIGRATION and not any(step.step == "finalise-controller" for step in steps)
-        if is_by_name and any(request.invoked < removal.event for request in requests.deletions(partition.topic)):
+        if is_by_name and earlier and request is None:
             self.withdraw(LASTS, DELETED_TOPIC)
-        else:
-            self.report(
-                LASTS,
-                f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)}, "
-                "but no client had requested its deletion",
-                event,
-                (created, removal.event),
-                None,
-                partition.topic,
-            )
+            return
+        message = (
+            f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)}, "
+            "but no client had requested its deletion"
+        )
+        cause = NO_CAUSE
+        if request is not None:
+            why = f"An attempt of the request at {seconds(request.invoked_us)}, for an earlier topic, had no response"
+            cause = Cause(UNANSWERED_ATTEMPT, why, (request.invoked,))
+        elif earlier:
+            why = f"The last request, at {seconds(earlier[-1].invoked_us)}, was for an earlier topic of that name"
+            cause = Cause(None, why, (earlier[-1].invoked,))
+        self.report(LASTS, message, applied, (created,), key=partition.topic, cause=cause)
 
-    def _is_left_behind(self, removal: Removal) -> bool:
-        """Whether the topic went at a handover or rollback. `MetadataArrivesWhole` and `RolledBackWhole` check that."""
-        applied = self.state.timeline.last(removal.event + 1, MetadataApplied)
-        return applied is not None and any(kind == "ZkMigrationStateRecord" for _, kind, _ in applied.records)
+
+def _is_handover(applied: MetadataApplied) -> bool:
+    """Whether the batch is a handover or a rollback. `MetadataArrivesWhole` and `RolledBackWhole` check its topics."""
+    return any(kind == "ZkMigrationStateRecord" for _, kind, _ in applied.records)
 
 
 def _first_few(things: Iterable[str]) -> str:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from fencepost.checkers.policy.causes import PRODUCER_EXPIRED, Cause
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, State
+from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, Appended, State
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -93,10 +93,54 @@ def expiry_behind(shared: SharedState, transaction: Transaction, expiration_us: 
     elif error == "OUT_OF_ORDER_SEQUENCE_NUMBER" and not transaction.completion.fatal:
         found = (_forgotten_sequence(shared, transaction, key, expiration_us) for key in _unwritten(transaction))
         expiry, what = next(filter(None, found), None), "sequence"
+        if expiry is None:
+            overtaken = (
+                overtaking_after_expiry(shared, transaction, key, expiration_us) for key in _unwritten(transaction)
+            )
+            return next(filter(None, overtaken), None)
     else:
         return None
-    if expiry is None:
+    return None if expiry is None else _forgotten(expiry, what)
+
+
+def overtaking_after_expiry(
+    shared: SharedState, transaction: Transaction, key: str, expiration_us: int
+) -> Cause | None:
+    """Return the expiry that let a later batch of an aborted transaction overtake its first one in this partition.
+
+    In protocol version 1, a leader accepts any sequence from a producer that it does not know. Only its note of the
+    first batch's verification keeps the order, and that expires.
+    """
+    completion, timeline = transaction.completion, shared.timeline
+    later = [record for partition, record, _ in completion.sends if partition == key][1:]
+    if transaction.version != 1 or completion.type == OK:
         return None
+    for batch in shared.transaction_logs.appended_for(transaction.id):
+        if batch.partition.key != key or batch.entry.record not in later or _is_producer_known(shared, batch):
+            continue
+        for expiry in timeline.later(
+            transaction.invocation.index, ev.VerificationExpired, node=batch.event.node, key=key
+        ):
+            if (
+                expiry.index < batch.event.index
+                and expiry.producer == batch.producer_id
+                and expiry.age_us >= expiration_us
+            ):
+                return _forgotten(expiry, "verification")
+    return None
+
+
+def _is_producer_known(shared: SharedState, batch: Appended) -> bool:
+    """Whether the leader had the state of the producer when it appended the batch."""
+    if batch.previous is None:
+        return False
+    expiries = shared.timeline.later(
+        batch.previous.event.index, ev.ProducersExpired, node=batch.event.node, key=batch.partition.key
+    )
+    return not any(one.index < batch.event.index and batch.producer_id in one.producer_ids for one in expiries)
+
+
+def _forgotten(expiry: Event, what: str) -> Cause:
     words = f"At {seconds(expiry.time_us)} broker {expiry.node} forgot the producer's {what} in {expiry.key}"
     return Cause(PRODUCER_EXPIRED, words, (expiry.index,))
 
@@ -126,9 +170,7 @@ def _forgotten_sequence(shared: SharedState, transaction: Transaction, key: str,
     """
     timeline, producer = shared.timeline, (transaction.completion.producer_id, transaction.completion.producer_epoch)
     written = [
-        each
-        for each in shared.transaction_logs.appended.values()
-        if each.partition.key == key and each.producer == producer
+        each for each in shared.transaction_logs.effective() if each.partition.key == key and each.producer == producer
     ]
     batch = next((each.event for each in reversed(written) if each.verdict is None), None)
     if batch is None or written[-1].verdict is None:

@@ -13,6 +13,11 @@ Examples of violations:
 *ProducerFencing.* A replica may forget a producer after `producer.id.expiration.ms`, and then accepts any epoch. That
 is an expected loss.
 
+*ProducerOrder.* In protocol version 1, a later batch can overtake one whose verification takes longer than
+`producer.id.expiration.ms`. That is an expected loss if the transaction does not commit.
+
+*MarkerEndsItsOwnTxn.* Records that only a deposed leader has do not count, because they will be truncated.
+
 *DecisionIsFinal.* A partition needs no marker if its coordinator may have seen the topic deleted during the
 transaction.
 """
@@ -26,6 +31,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
+from fencepost.checkers.kafka.transactions.disturbances import overtaking_after_expiry
 from fencepost.checkers.policy.causes import DELETED_TOPIC, PRODUCER_EXPIRED, Cause
 from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
@@ -133,7 +139,7 @@ class Markers(TransactionChecker):
             and state.event.coordinator_epoch <= marker.coordinator_epoch
         ]
         replicated = [state for state in decisions if state.replicated is not None]
-        records = marker.open_records()
+        records = [record for record in marker.open_records() if not record.is_void]
         if replicated and records:
             completed = next(
                 (
@@ -150,7 +156,8 @@ class Markers(TransactionChecker):
                 self.report(
                     OWN,
                     f"{words}. Its transaction was complete at {seconds(completed.event.time_us)}, so it ended "
-                    f"the next one, with {records[0].entry.record} at offset {records[0].entry.offset}",
+                    f"a later one: {records[0].entry.record} of epoch {records[0].producer_epoch} was appended "
+                    f"at offset {records[0].entry.offset} at {seconds(records[0].event.time_us)}",
                     marker.event,
                     (completed.event.index, records[0].event.index),
                     cause=self._cause(marker),
@@ -302,7 +309,8 @@ class Markers(TransactionChecker):
                     "the later record",
                     written[record].event,
                     transaction.events,
-                    cause=self.cause_of(transaction),
+                    cause=overtaking_after_expiry(self.state, transaction, partition, self._expiration_us)
+                    or self.cause_of(transaction),
                 )
                 return
 

@@ -108,7 +108,7 @@ def _late_appends(
 ) -> Iterator[tuple[Event, str]]:
     """Yield the markers and the records that were appended after their transaction was complete."""
     ids = {each.id for each in transactions}
-    for marker in logs.appended.values():
+    for marker in logs.effective():
         transactional_id = logs.ids.get(marker.producer_id, "")
         records = marker.open_records() if marker.verdict is not None and transactional_id in ids else []
         if not records or marker.producer_epoch != records[0].producer_epoch:
@@ -125,7 +125,7 @@ def _late_appends(
             # A missing marker joins two transactions too, but then the first one's batch was on time.
             if first is not None and first is not second and first.ending_us <= one.event.time_us:
                 yield other.event, f"a delayed batch joined the next transaction in {key}"
-    for record in logs.appended.values():
+    for record in logs.effective():
         writer = writers.get(record.entry.record)
         if (
             writer is not None

@@ -308,6 +308,20 @@ def weak_acks(bug):
     return with_clients(bug, lambda one: produce(one, "weak", 0, acks=1), lambda one: produce(one, "strong", 0))
 
 
+@scenario(causes.UNANSWERED_ATTEMPT, "TopicLastsUntilDeleted")
+def unanswered_deletion(bug):
+    """The attempt deletes the second topic of its name. Beside: another topic goes. After: a third of that name."""
+    history = Cluster()
+    history.asks("delete-topic", "orders", {}, OK, {"topic_id": TOPIC_ID, "unanswered": 1})
+    history.commit(("RemoveTopicRecord", {"topic_id": TOPIC_ID}))
+    for number, topic in enumerate({None: ["orders"], BESIDE: ["audit"], AFTER: ["orders", "orders"]}[bug]):
+        identity = {"topic_id": f"id{number}"}
+        history.creates(topic, identity["topic_id"])
+        history.observe("log-opened", 1, f"{topic}-0", {**identity, "end_offset": 0, "high_watermark": 0})
+        history.commit(("RemoveTopicRecord", identity))
+    return checked(history.header, history.events, "committed-records")
+
+
 @scenario(causes.RETRY_DUPLICATE, "duplicate")
 def retry_duplicate(bug):
     return with_clients(

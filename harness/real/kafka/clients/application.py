@@ -204,15 +204,17 @@ class Application:
         """
         until_s = time.monotonic() + self._connector.clients.default_api_timeout_us / 1_000_000
         again = operation.get("retry") or operation["f"] in ("fetch-offsets", "final-offsets")
-        in_doubt = False
+        unanswered = 0
         while True:
             try:
-                return self._admin.run(operation)
+                answer = self._admin.run(operation)
+                return {**answer, "unanswered": unanswered} if unanswered and operation["f"] not in READS else answer
             except RequestFailed as failure:
                 is_late = time.monotonic() > until_s and failure.error != errors.INVALID_REPLICATION_FACTOR
                 if _is_decided(failure.error) or not again or is_late or self._stopping.is_set():
-                    raise RequestFailed(failure.error, in_doubt=in_doubt, never_sent=failure.never_sent) from None
-                in_doubt = in_doubt or not failure.never_sent
+                    raise RequestFailed(failure.error, in_doubt=unanswered > 0, never_sent=failure.never_sent) from None
+                if not failure.never_sent:
+                    unanswered += 1
             time.sleep(_BACKOFF_S)
 
     def _record_failure(

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 from checked_history import broken_rules, result_of
-from partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, PartitionHistory
+from partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.clients.false_refusals import FalseRefusals
 from fencepost.histories.event import FAULT
@@ -223,3 +223,16 @@ def test_a_voter_change_finds_the_leader_of_a_recovered_quorum(has_resigned: boo
         history.observe("raft-state", 101, None, {"state": "resigned"}, leader_epoch=1)
     history.add(INFO, "remove-controller", process=0, key="103", value={}, error="NOT_LEADER_OR_FOLLOWER")
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * (not has_resigned)
+
+
+@pytest.mark.parametrize(("key", "rules"), [("orders-1", []), (KEY, ["NoFalseRefusal"])])
+def test_a_late_response_to_a_creation_does_not_describe_the_next_topic_of_that_name(key, rules) -> None:
+    history = PartitionHistory(**OPEN)
+    history.add(INVOKE, "create-topic", process=1, key=TOPIC, value={"partitions": 2})
+    history.recreates()
+    history.asks("create-topic", TOPIC, {"partitions": 1}, OK, {"partitions": 1, "topic_id": "new"})
+    history.completes("create-topic", TOPIC, OK, {"partitions": 2, "topic_id": TOPIC_ID}, process=1)
+    recover(history)
+    history.add(INVOKE, "final-read", process=0, key=key, value={})
+    history.add(FAIL, "final-read", process=0, key=key, value={}, error=UNKNOWN)
+    assert broken_rules(history.header, history.events, FalseRefusals) == rules

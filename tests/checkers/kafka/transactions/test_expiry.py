@@ -125,3 +125,17 @@ def test_an_id_that_the_log_lacks_expires_only_without_an_epoch(epoch, rules):
     history.observe("log-append", 1, "__transaction_state-0", batch, leader_epoch=1)
     history.observe("txn-state-written", 1, "app", written, producer_id=1, producer_epoch=epoch, coordinator_epoch=1)
     assert broken_rules(history.header, history.events, TransactionRequests) == rules
+
+
+@pytest.mark.parametrize("change", [{}, {"key": "audit-0"}, {"producer": 8}, {"age_us": EXPIRATION_US - 1}])
+def test_a_batch_may_be_overtaken_only_if_its_own_verification_has_expired(change):
+    history = ProducerHistory()
+    history.leads(1, 0, (1, 2, 3))
+    history.begin()
+    history.idle()
+    history.forgets_verification(**change)
+    history.batch()
+    history.reaches(1, 0, 1, (1, 2, 3))
+    history.fails("OUT_OF_ORDER_SEQUENCE_NUMBER", sends=[[KEY, "x", None], [KEY, "r0", 0]])
+    rules = broken_rules(history.header, history.events, Markers, TransactionTimeouts)
+    assert rules == [*(["ProducerOrder", *SPURIOUS] if change else []), "NoHangingTransaction"], "no marker follows"

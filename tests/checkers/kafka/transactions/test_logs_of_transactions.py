@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 import pytest
 from checked_history import broken_rules, result_of
+from producer_history import KEY, ProducerHistory
 from transactional_run import transactional_run
 
 from fencepost.checkers.kafka.transactions.markers import Markers
@@ -173,3 +174,16 @@ def test_the_stable_fetch_of_a_deposed_coordinator_is_counted():
     deposed = [one._replace(epochs={"coordinator_epoch": -1}) if one.f == "fetch-offsets" else one for one in events]
     assert result_of(header, events, TransactionalOffsets).unchecked == {}
     assert list(result_of(header, deposed, TransactionalOffsets).unchecked) == [("StableOffsetFetch", "not-yet-due")]
+
+
+@pytest.mark.parametrize("is_deposed", [False, True])
+def test_a_late_marker_ends_nothing_in_the_log_of_a_deposed_leader(is_deposed):
+    history = ProducerHistory()
+    history.writes_state("PrepareAbort", "timeout", partitions=(KEY,))
+    history.commits_states()
+    history.writes_state("CompleteAbort", "markers")
+    if is_deposed:
+        history.leads(2, 1, (2, 3))
+    history.batch()
+    history.marker()
+    assert ("MarkerEndsItsOwnTxn" in result_of(history.header, history.events, Markers).counts) != is_deposed
