@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import Literal
 
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
@@ -13,7 +13,6 @@ from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetail
 from fencepost.checkers.linearizability.counterexample import Counterexample
 from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.operation import Model, Operation, PartOutcome, Recorded
-from fencepost.checkers.linearizability.pure import engine as pure
 from fencepost.checkers.linearizability.search.explanation import build_counterexample
 from fencepost.checkers.linearizability.search.interface import Progress
 from fencepost.checkers.linearizability.search.portfolio import PartSearch, Portfolio, SearchablePart, SearchEngine
@@ -60,7 +59,7 @@ def linearizable(
     is_compiled = engine == "compiled" or (engine == "auto" and compiled.is_wanted())
     if is_compiled and not compiled.is_available():
         raise ValueError("the compiled engine was not built here: install with a C compiler, or pass engine='pure'")
-    chosen = compiled.ENGINE if is_compiled else pure.ENGINE
+    chosen = compiled.ENGINE if is_compiled else _pure_engine()
     left: list[SearchablePart] = []
     try:
         parts = chosen.parts(given, model, per_key, budget.spend)
@@ -85,6 +84,13 @@ def linearizable(
         evidence.gap(*(given.gaps if isinstance(given, Recorded) else ()))
         findings.untested = "\n".join(evidence.gaps)
     return Analysis(decide(bool(findings.deaths), evidence), len(given), findings)
+
+
+@cache
+def _pure_engine() -> SearchEngine:
+    from fencepost.checkers.linearizability.pure.engine import ENGINE
+
+    return ENGINE
 
 
 def _check_parts(

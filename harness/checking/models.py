@@ -1,5 +1,6 @@
 """Finds a model by its name, and says what it needs from a history."""
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES, OTHER_NAMES
@@ -64,7 +65,7 @@ def model_descriptions() -> list[tuple[str, str]]:
     ]
 
 
-def anomaly_models() -> "dict[str, AnomalyModel]":
+def anomaly_models() -> "Mapping[str, AnomalyModel]":
     """Import the anomaly models on demand, because the import takes as long as checking a short history."""
     from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 
@@ -119,11 +120,11 @@ def negative_answers_of(model: str) -> NegativeAnswers | None:
 
 def needs_real_time(model: str, options: dict[str, Any]) -> bool:
     """Return whether the verdict of an anomaly model with these options depends on when operations began."""
+    if not options.get("consistency_models") or options.get("linearizable_keys"):
+        return model not in _TIMELESS
     from fencepost.checkers.anomalies.transactions import consistency
 
-    levels = [*map(consistency.canonical, options.get("consistency_models", ()))]
-    if not levels or options.get("linearizable_keys"):
-        return model not in _TIMELESS
+    levels = [*map(consistency.canonical, options["consistency_models"])]
     return "linearizable" in levels or any(
         kind.endswith(consistency.REALTIME) for kind in consistency.forbidden(levels, options.get("anomalies", ()))
     )

@@ -3,24 +3,11 @@
 import contextlib
 import os
 import sys
-from typing import NamedTuple, NoReturn
+from typing import NamedTuple, NoReturn, cast
 
 import click
 
 from fencepost import __version__
-from fencepost.harness.cli.commands.advise import advise
-from fencepost.harness.cli.commands.application import cluster, exec_command
-from fencepost.harness.cli.commands.bugs import bugs
-from fencepost.harness.cli.commands.campaigns import campaign, soak
-from fencepost.harness.cli.commands.check import check
-from fencepost.harness.cli.commands.client import client
-from fencepost.harness.cli.commands.compare import compare
-from fencepost.harness.cli.commands.conform import conform
-from fencepost.harness.cli.commands.convert import convert
-from fencepost.harness.cli.commands.faults import faults
-from fencepost.harness.cli.commands.real import real
-from fencepost.harness.cli.commands.real_kafka import kafka
-from fencepost.harness.cli.commands.runs import debug, replay, report, run, serve, shrink
 from fencepost.harness.cli.values import example_for
 from fencepost.harness.runtime.gc_tuning import gc_for_a_command
 from fencepost.harness.text.plain import say
@@ -32,31 +19,54 @@ from fencepost.histories.errors import (
     EXIT_UNKNOWN,
     FencepostError,
 )
+from fencepost.histories.on_demand import OnDemand, imported
 
 
 class _Goal(NamedTuple):
     """What a user wants, the commands for it, and the arguments of some examples."""
 
     title: str
-    commands: tuple[click.Command, ...]
+    names: tuple[str, ...]
     examples: tuple[str, ...]
+
+    @property
+    def commands(self) -> list[click.Command]:
+        return [_COMMANDS[name] for name in self.names]
 
 
 GOALS = (
     _Goal(
         "Test my application or client",
-        (exec_command, client, cluster),
+        ("exec", "client", "cluster"),
         ("exec --topic orders:3 --schedule all -- python app.py", "client aiokafka --virtual-time"),
     ),
-    _Goal("Assess my cluster", (advise, real, compare), ("advise --server-properties server.properties",)),
+    _Goal("Assess my cluster", ("advise", "real", "compare"), ("advise --server-properties server.properties",)),
     _Goal(
         "Search for protocol bugs",
-        (campaign, run, soak, bugs, faults, conform),
+        ("campaign", "run", "soak", "bugs", "faults", "conform"),
         ("campaign --bug KAFKA-1211 --until-failure",),
     ),
-    _Goal("Check a history", (check, convert), ("check history.edn --model cas-register --initial 0",)),
-    _Goal("Understand a failure", (report, debug, replay, shrink, serve), ("debug store/kraft-7",)),
+    _Goal("Check a history", ("check", "convert"), ("check history.edn --model cas-register --initial 0",)),
+    _Goal("Understand a failure", ("report", "debug", "replay", "shrink", "serve"), ("debug store/kraft-7",)),
 )
+#: The commands that have no module of their own name.
+_HOMES = {
+    "exec": "application:exec_command",
+    "cluster": "application:cluster",
+    **{name: f"campaigns:{name}" for name in ("campaign", "soak")},
+    **{name: f"runs:{name}" for name in ("run", "report", "debug", "replay", "shrink", "serve")},
+}
+
+
+def _load(name: str) -> click.Command:
+    package = "fencepost.harness.cli.commands"
+    command: click.Command = imported(package, _HOMES.get(name, f"{name}:{name}"))
+    if name == "real":
+        cast("click.Group", command).add_command(imported(package, "real_kafka:kafka"))
+    return command
+
+
+_COMMANDS = OnDemand([name for goal in GOALS for name in goal.names], _load)
 
 
 class _ByGoal(click.Group):
@@ -92,6 +102,7 @@ def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -
 
 @click.group(
     cls=_ByGoal,
+    commands=_COMMANDS,
     invoke_without_command=True,
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
 )
@@ -108,12 +119,6 @@ def cli(context: click.Context) -> None:
     """Test Kafka and its applications by fault injection."""
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
-
-
-for goal in GOALS:
-    for command in goal.commands:
-        cli.add_command(command)
-real.add_command(kafka)
 
 
 def main() -> NoReturn:

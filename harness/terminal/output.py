@@ -1,7 +1,6 @@
 """Print the verdict of a run, as text or as JSON."""
 
 import shlex
-import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
@@ -18,24 +17,17 @@ from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL,
 from fencepost.harness.terminal.violations import add_explanation, add_message, rules
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.results import COLOURS as COLOURS
+from fencepost.harness.text.results import MAX_SHOWN as MAX_SHOWN
+from fencepost.harness.text.results import print_json as print_json
 from fencepost.harness.text.words import joined
 from fencepost.histories.durations import duration
 from fencepost.histories.plurals import count
 from fencepost.histories.store import REPORT
-from fencepost.histories.streamed_json import json_chunks
 
 if TYPE_CHECKING:
     from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
     from fencepost.harness.runs.run import RunResult
-
-COLOURS = {"valid": "green", "invalid": "bold red", "unknown": "yellow", "not-applicable": "dim"}
-#: How many violations, fenced requests and skipped faults of a run are shown without --verbose.
-MAX_SHOWN = 3
-
-
-def print_json(data: Any) -> None:
-    """Print one JSON value on standard output."""
-    sys.stdout.writelines(json_chunks(data, 2))
 
 
 def warn_unstored(lines: Iterable[str | None]) -> None:

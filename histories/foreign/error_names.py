@@ -53,25 +53,22 @@ _HINTS = (
 )
 #: Patterns for the words of an error, in lower case and separated by spaces. The first that matches decides.
 #: 20 and 22 are Maelstrom's codes; 404 and 412 are those of HTTP.
-_MEANINGS = tuple(
-    (re.compile(pattern), meaning)
-    for pattern, meaning in (
-        (rf"\b{_SERVICE}(?: record| \d+| [a-z] \d+)? ?not ?found|\bno such host\b", Meaning.OTHER),
-        (rf"^(?=.*(?:{_TROUBLE}|{_OTHER_KEY})).*(?:{_MISSING}|\bno such\b)", Meaning.MAYBE_NOT_FOUND),
-        (_TROUBLE, Meaning.OTHER),
-        (rf"\b(?:{_DATA}|key(?: \w+){{1,3}}) ?{_MISSING}|\bno ?such ?{_DATA}\b", Meaning.NOT_FOUND),
-        (rf"^(?:err |error )?{_MISSING}(?: error| exception)?$|\bcode not found\b", Meaning.NOT_FOUND),
-        (r"\b(?:err ?)?no ?key$|\bno ?node(?: exception| error| for\b|$)|^key ?error\b", Meaning.NOT_FOUND),
-        (r"^redis nil$|\bno rows\b|^20$", Meaning.NOT_FOUND),
-        (rf"^(?:err |error )?(?:{_DATA} (?:is )?(?:missing|absent)|missing {_DATA})$", Meaning.NOT_FOUND),
-        (rf"{_MISSING}|\bno such\b|\bkey error\b", Meaning.MAYBE_NOT_FOUND),
-        (rf"^(?!.*\b(?:{_SERVICE}|quorum)\b).*(?:{_HINTS})", Meaning.MAYBE_NOT_FOUND),
-        (r"\bpop from (?:an )?empty\b", Meaning.EMPTY),
-        (r"^(?:err ?)?(?:queue ?|stack ?)?(?:is )?empty(?: queue| stack)?(?: error| exception)?$", Meaning.EMPTY),
-        (rf"\b(?:{_SERVICE}|{_SETTING})(?: version)? mismatch", Meaning.OTHER),
-        (r"precondition ?failed|(?:compare|comparison|cas) ?failed|conditional check failed", Meaning.MISMATCH),
-        (r"did ?not ?succeed|mismatch|not ?equal|bad ?version|^err ?version$|^(?:22|412)$", Meaning.MISMATCH),
-    )
+_MEANINGS = (
+    (rf"\b{_SERVICE}(?: record| \d+| [a-z] \d+)? ?not ?found|\bno such host\b", Meaning.OTHER),
+    (rf"^(?=.*(?:{_TROUBLE}|{_OTHER_KEY})).*(?:{_MISSING}|\bno such\b)", Meaning.MAYBE_NOT_FOUND),
+    (_TROUBLE, Meaning.OTHER),
+    (rf"\b(?:{_DATA}|key(?: \w+){{1,3}}) ?{_MISSING}|\bno ?such ?{_DATA}\b", Meaning.NOT_FOUND),
+    (rf"^(?:err |error )?{_MISSING}(?: error| exception)?$|\bcode not found\b", Meaning.NOT_FOUND),
+    (r"\b(?:err ?)?no ?key$|\bno ?node(?: exception| error| for\b|$)|^key ?error\b", Meaning.NOT_FOUND),
+    (r"^redis nil$|\bno rows\b|^20$", Meaning.NOT_FOUND),
+    (rf"^(?:err |error )?(?:{_DATA} (?:is )?(?:missing|absent)|missing {_DATA})$", Meaning.NOT_FOUND),
+    (rf"{_MISSING}|\bno such\b|\bkey error\b", Meaning.MAYBE_NOT_FOUND),
+    (rf"^(?!.*\b(?:{_SERVICE}|quorum)\b).*(?:{_HINTS})", Meaning.MAYBE_NOT_FOUND),
+    (r"\bpop from (?:an )?empty\b", Meaning.EMPTY),
+    (r"^(?:err ?)?(?:queue ?|stack ?)?(?:is )?empty(?: queue| stack)?(?: error| exception)?$", Meaning.EMPTY),
+    (rf"\b(?:{_SERVICE}|{_SETTING})(?: version)? mismatch", Meaning.OTHER),
+    (r"precondition ?failed|(?:compare|comparison|cas) ?failed|conditional check failed", Meaning.MISMATCH),
+    (r"did ?not ?succeed|mismatch|not ?equal|bad ?version|^err ?version$|^(?:22|412)$", Meaning.MISMATCH),
 )
 #: The fields that may name an error that is a map, the most exact first.
 _NAMING_FIELDS = ("name", "code", "errorcode", "error", "type", "reason", "status", "message", "text")
@@ -116,4 +113,4 @@ def _meaning_of_part(part: Any) -> Meaning:
 @lru_cache(maxsize=1_024)
 def _meaning_of_text(text: str) -> Meaning:
     words = " ".join(words_of(text))
-    return next((meaning for pattern, meaning in _MEANINGS if pattern.search(words)), Meaning.OTHER)
+    return next((meaning for pattern, meaning in _MEANINGS if re.search(pattern, words)), Meaning.OTHER)

@@ -11,15 +11,12 @@ docs/reference/formats.md is generated from the docstrings of the readers.
 from codecs import BOM_UTF8
 from collections.abc import Callable, Iterator
 from itertools import count
+from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.operations import HistoryOp
-from fencepost.histories.formats.edn_history import read_edn, write_edn
 from fencepost.histories.formats.fields import fields_of, operations_of
-from fencepost.histories.formats.intervals import read_intervals
-from fencepost.histories.formats.json_lines import read_json_lines, write_json_lines
-from fencepost.histories.formats.log_lines import read_log_lines
 from fencepost.histories.formats.recognise import (
     BINCODE,
     COBRA,
@@ -34,30 +31,40 @@ from fencepost.histories.formats.recognise import (
     recognise,
 )
 from fencepost.histories.formats.renamed import with_functions
-from fencepost.histories.formats.run_history import read_run_history
-from fencepost.histories.formats.s2_events import read_s2_events
 from fencepost.histories.formats.source import Lines, Source, open_lines, parts_of, watch_files
 from fencepost.histories.formats.times import with_whole_times
-from fencepost.histories.formats.transactions.binary import read_bincode, read_cobra
-from fencepost.histories.formats.transactions.dbcop import read_dbcop
-from fencepost.histories.formats.transactions.plume import read_plume
+from fencepost.histories.on_demand import OnDemand, imported
 from fencepost.histories.suggestions import did_you_mean
+
+if TYPE_CHECKING:
+    from fencepost.histories.formats.edn_history import write_edn
+    from fencepost.histories.formats.json_lines import write_json_lines
 
 __all__ = ["FORMATS", "RUN", "format_of", "read_operations", "write_edn", "write_json_lines"]
 
-#: The reader of each format.
-FORMATS: dict[str, Callable[[Lines], Iterator[HistoryOp]]] = {
-    EDN: read_edn,
-    JSON_LINES: read_json_lines,
-    INTERVALS: read_intervals,
-    LOG: read_log_lines,
-    RUN: read_run_history,
-    PLUME: read_plume,
-    DBCOP: read_dbcop,
-    BINCODE: read_bincode,
-    COBRA: read_cobra,
-    S2: read_s2_events,
+#: The module and the reader of each format.
+_READERS = {
+    EDN: "edn_history:read_edn",
+    JSON_LINES: "json_lines:read_json_lines",
+    INTERVALS: "intervals:read_intervals",
+    LOG: "log_lines:read_log_lines",
+    RUN: "run_history:read_run_history",
+    PLUME: "transactions.plume:read_plume",
+    DBCOP: "transactions.dbcop:read_dbcop",
+    BINCODE: "transactions.binary:read_bincode",
+    COBRA: "transactions.binary:read_cobra",
+    S2: "s2_events:read_s2_events",
 }
+_WRITERS = {"write_edn": "edn_history:write_edn", "write_json_lines": "json_lines:write_json_lines"}
+FORMATS: OnDemand[Callable[[Lines], Iterator[HistoryOp]]] = OnDemand(
+    _READERS, lambda name: imported(__name__, _READERS[name])
+)
+
+
+def __getattr__(name: str) -> Any:
+    if name not in _WRITERS:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return imported(__name__, _WRITERS[name])
 
 
 def read_operations(

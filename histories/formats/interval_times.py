@@ -9,7 +9,6 @@ the first call to the last.
 from collections.abc import Iterable
 from decimal import Decimal
 from itertools import pairwise
-from statistics import median_low
 from typing import Any
 
 from fencepost.histories.foreign.time_names import CALL, DURATION, EVENT, RETURN, SECOND_NS, time_name
@@ -143,6 +142,8 @@ def _are_too_long(lengths: list[tuple[str, Any, Any]]) -> bool:
     if len(lengths) < _FEWEST:
         return False
     calls = [call for _, call, _ in lengths]
+    from statistics import median_low  # slow to import, and every format needs this module
+
     if 0 < (max(calls) - min(calls)) * _LONG_RATIO < median_low(length for _, _, length in lengths):
         return True
     overlaps = [

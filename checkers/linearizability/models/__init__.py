@@ -6,73 +6,76 @@ Register(name='cas-register', initial=0, cas=True)
 """
 
 from difflib import get_close_matches
-from typing import Any
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.linearizability.models import (
-    consumer_offset,
-    counter,
-    element_set,
-    etcd_requests,
-    key_value,
-    leader_lock,
-    locks,
-    log,
-    multi_register,
-    nondeterministic,
-    queues,
-    register,
-    s2_stream,
-    semaphore,
-    unordered_queue,
-    versioned_kv,
-    versioned_register,
-    znode,
-)
 from fencepost.checkers.linearizability.models.base import SequentialModel
-from fencepost.checkers.linearizability.models.consumer_offset import ConsumerOffset
-from fencepost.checkers.linearizability.models.counter import Counter
-from fencepost.checkers.linearizability.models.element_set import ElementSet
-from fencepost.checkers.linearizability.models.key_value import KV, KeyValue
 from fencepost.checkers.linearizability.models.kind import ModelKind
-from fencepost.checkers.linearizability.models.leader_lock import LeaderLock
-from fencepost.checkers.linearizability.models.locks import MUTEX, Mutex, ReentrantLock
-from fencepost.checkers.linearizability.models.log import Log
-from fencepost.checkers.linearizability.models.multi_register import MultiRegister
-from fencepost.checkers.linearizability.models.nondeterministic import AtLeastOnceLog, Choice, Nondeterministic
-from fencepost.checkers.linearizability.models.queues import FifoQueue, PriorityQueue, Stack
-from fencepost.checkers.linearizability.models.register import CAS_REGISTER, ETCD, REGISTER, Register
-from fencepost.checkers.linearizability.models.semaphore import Semaphore
-from fencepost.checkers.linearizability.models.unordered_queue import UnorderedQueue
-from fencepost.checkers.linearizability.models.versioned_register import VersionedRegister
-from fencepost.checkers.linearizability.models.znode import Znode
 from fencepost.checkers.linearizability.operation import Model
 from fencepost.histories.errors import InputError
+from fencepost.histories.on_demand import OnDemand
 
-#: Every model by its name, in the order in which they are listed.
-MODELS: dict[str, ModelKind] = {
-    kind.name: kind
-    for module in (
-        register,
-        versioned_register,
-        key_value,
-        versioned_kv,
-        etcd_requests,
-        multi_register,
-        locks,
-        semaphore,
-        counter,
-        element_set,
-        queues,
-        unordered_queue,
-        log,
-        znode,
-        consumer_offset,
-        leader_lock,
-        nondeterministic,
-        s2_stream,
-    )
-    for kind in module.KINDS
+if TYPE_CHECKING:
+    from fencepost.checkers.linearizability.models.consumer_offset import ConsumerOffset
+    from fencepost.checkers.linearizability.models.counter import Counter
+    from fencepost.checkers.linearizability.models.element_set import ElementSet
+    from fencepost.checkers.linearizability.models.key_value import KV, KeyValue
+    from fencepost.checkers.linearizability.models.leader_lock import LeaderLock
+    from fencepost.checkers.linearizability.models.locks import MUTEX, Mutex, ReentrantLock
+    from fencepost.checkers.linearizability.models.log import Log
+    from fencepost.checkers.linearizability.models.multi_register import MultiRegister
+    from fencepost.checkers.linearizability.models.nondeterministic import AtLeastOnceLog, Choice, Nondeterministic
+    from fencepost.checkers.linearizability.models.queues import FifoQueue, PriorityQueue, Stack
+    from fencepost.checkers.linearizability.models.register import CAS_REGISTER, ETCD, REGISTER, Register
+    from fencepost.checkers.linearizability.models.semaphore import Semaphore
+    from fencepost.checkers.linearizability.models.unordered_queue import UnorderedQueue
+    from fencepost.checkers.linearizability.models.versioned_register import VersionedRegister
+    from fencepost.checkers.linearizability.models.znode import Znode
+
+#: The module of each model, in the order in which they are listed.
+_HOMES = {
+    "register": "register",
+    "cas-register": "register",
+    "etcd": "register",
+    "versioned-register": "versioned_register",
+    "kv": "key_value",
+    "versioned-kv": "versioned_kv",
+    "etcd-requests": "etcd_requests",
+    "multi-register": "multi_register",
+    "mutex": "locks",
+    "reentrant-lock": "locks",
+    "semaphore": "semaphore",
+    "counter": "counter",
+    "set": "element_set",
+    "fifo-queue": "queues",
+    "priority-queue": "queues",
+    "stack": "queues",
+    "unordered-queue": "unordered_queue",
+    "log": "log",
+    "znode": "znode",
+    "consumer-offset": "consumer_offset",
+    "leader-lock": "leader_lock",
+    "at-least-once-log": "nondeterministic",
+    "s2-stream": "s2_stream",
 }
+
+
+def _load(name: str) -> ModelKind:
+    kinds: tuple[ModelKind, ...] = import_module(f"{__name__}.{_HOMES[name]}").KINDS
+    return next(kind for kind in kinds if kind.name == name)
+
+
+#: Every model by its name.
+MODELS = OnDemand(_HOMES, _load)
+
+
+def __getattr__(name: str) -> Any:
+    """Import the classes and instances of `__all__` when they are first used."""
+    if name in __all__:
+        for home in _HOMES.values():
+            if hasattr(module := import_module(f"{__name__}.{home}"), name):
+                return globals().setdefault(name, getattr(module, name))
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 def make_model(name: str, initial: Any = None, whole: bool = False) -> Model:

@@ -106,15 +106,14 @@ def _check_against_model(
 ) -> int:
     from fencepost.harness.checking import history_check
     from fencepost.harness.cli.commands import check_output
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import Case, remove_junit, write_junit
     from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.text.results import print_json
 
     if report is not None and str(history) == "-":
         raise InputError("--report: standard input is read only once; save the history in a file first")
     fields, functions = (mapping_of(f"--{name}", options[name]) for name in ("field", "function"))
     timeout_s = history_check.TIMEOUT_S if options["timeout"] is None else options["timeout"] / 1_000_000
-    with Progress(limit_s=timeout_s, on_start=lambda: remove_junit(junit)) as watch:
+    with Progress(limit_s=timeout_s, on_start=lambda: _remove_junit(junit)) as watch:
         data = history_check.check_history(
             history,
             options["model"],
@@ -136,16 +135,30 @@ def _check_against_model(
         report = None
     if report is not None:
         _write_report(report, history, options, NameMapping(fields, functions), data)
-    output.print_json(data) if as_json else check_output.print_result(data, options["explain"])
+    print_json(data) if as_json else check_output.print_result(data, options["explain"])
     if report is not None and not as_json:
         say(f"report   {report}")
+    if junit is not None:
+        _write_junit(junit, history, data)
+    return EXIT_CODES[data["verdict"]]
+
+
+def _remove_junit(junit: Path | None) -> None:
+    if junit is not None:  # the module imports Kafka's checkers
+        from fencepost.harness.terminal.junit import remove_junit
+
+        remove_junit(junit)
+
+
+def _write_junit(junit: Path, history: Path, data: dict[str, Any]) -> None:
+    from fencepost.harness.terminal.junit import Case, write_junit
+
     lines = (*(data["words"].splitlines() or data["evidence"]["gaps"]), *data["notes"], f"replay: {typed_command()}")
     write_junit(
         junit,
         "check",
         lambda: [Case(str(history), data["verdict"], lines[0], lines, data["elapsed_s"], tuple(data["notes"]))],
     )
-    return EXIT_CODES[data["verdict"]]
 
 
 def _write_report(

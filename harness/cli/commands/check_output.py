@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.harness.terminal.output import COLOURS, MAX_SHOWN, print_json
 from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.results import COLOURS, MAX_SHOWN, print_json
 from fencepost.histories.escaping import printable
 from fencepost.histories.plurals import count
 
