@@ -94,7 +94,7 @@ class Header(_TypedObject):
     scheduled_operations: int = 0
     #: The kinds of operation that it has, such as `produce`.
     operations: Sequence[str] = ()
-    #: At the end of a simulation, how many of each kind the clients have begun, by their own count.
+    #: At the end of the run, how many of each kind the clients have begun, by their own count.
     begun_operations: Mapping[str, int] = _NOTHING
     has_final_reads: bool = False
     #: The partitions that clients will read at the end. None stands for all.
@@ -158,6 +158,11 @@ class Header(_TypedObject):
         """Whether clients use transactions."""
         return self.transactions or self.workload == "transactions"
 
+    @property
+    def is_before_claims(self) -> bool:
+        """Whether a release that made no claims wrote it. Such a header also lacks the fields that came with them."""
+        return self.claims is None and "fired_faults" not in self
+
     def offers(self, *observations: str) -> bool:
         """Whether all of these observations can occur."""
         return self.observations is None or all(name in self.observations for name in observations)
@@ -187,7 +192,7 @@ _OF_SIMULATIONS = (
     *("scheduled_operations", "operations", "begun_operations", "has_final_reads", "asked_operations", "asked_acks"),
     *("service_operations", "optional_writes", "refused_faults", "final_reads", "final_offsets"),
 )
-_OF_REAL_SERVERS = ("release", "gaps", "recovery_checked")
+_OF_REAL_SERVERS = ("begun_operations", "release", "gaps", "recovery_checked")
 _OF_REAL_KAFKA = (
     *("observations", "voters", "properties", "topic_config"),
     *("producer_properties", "consumer_properties", "workload", "load"),

@@ -18,7 +18,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 
 
@@ -71,8 +71,8 @@ class BaseChecker(Consumer):
     #: The claim that its rules settle, and the rules that settle another.
     claim: ClassVar[ClaimKind] = ClaimKind.COMPLETE_RUN
     other_claims: ClassVar[Mapping[Rule, ClaimKind]] = MappingProxyType({})
-    #: By rule, the events of which each leads to a check of it; of an operation, only the `ok`. If the history has such
-    #: an event, and the checker has neither made nor skipped a check of the rule, the claim stays open.
+    #: By rule, the kinds of event that lead to a check of it, if `is_due` agrees. If the history has such an event, and
+    #: the checker has neither made nor skipped a check of the rule, the claim stays open.
     due: ClassVar[Mapping[Rule, type[Event] | UnionType]] = MappingProxyType({})
     targets: ClassVar[tuple[Target, ...]] = (Target.SIMULATION,)
     #: In a migration it runs once for each of these.
@@ -101,6 +101,15 @@ class BaseChecker(Consumer):
     def is_wanted(cls, header: Header) -> bool:
         """Whether the run's settings call for this checker. Modes are declared by the rules, not here."""
         return True
+
+    def is_due(self, event: Event) -> bool:
+        """Whether an event of `due` calls for a check. It is asked at the end, and must not rely on the handlers."""
+        return event.process is None or event.type == OK
+
+    @property
+    def has_pending_checks(self) -> bool:
+        """Override this if checks are put off. Any that are left after `finish` keep the claim open."""
+        return False
 
     def before(self, event: Event) -> None:
         """Override this to check deadlines: it is called while the shared state is still as it was before the event."""

@@ -154,6 +154,10 @@ class DeadlineChecker(BaseChecker):
         """The time of the last event."""
         return 0 if self._last is None else self._last.time_us
 
+    @property
+    def has_pending_checks(self) -> bool:
+        return bool(self._outcomes)
+
     def finish(self) -> Result:
         if self._last is not None:
             self._check_clocks(self._last)
@@ -166,6 +170,7 @@ class DeadlineChecker(BaseChecker):
                 self.skip(deadline.rule, outcome)
             else:
                 self.compared(deadline.rule)
+        self._outcomes.clear()
 
     def _check_clocks(self, event: Event) -> None:
         self._next_us = self._earliest_us = FOREVER_US

@@ -212,6 +212,8 @@ class MetadataView(Consumer):
         self._records: dict[int, Any] = {}
         #: partition -> (the last partition epoch with it, a former number of replicas) for each change of that number
         self._replica_counts: dict[str, list[tuple[int, int]]] = {}
+        #: Whether the replicas of some partition have changed.
+        self.has_reassigned = False
 
     # --- queries --------------------------------------------------------------------------------------------------
 
@@ -342,6 +344,8 @@ class MetadataView(Consumer):
         if before is None or before.leader_epoch != after.leader_epoch:
             election = Election(after.leader, after.leader_epoch, offset, event.index, event.time_us, before)
             self.elections[partition, after.leader_epoch] = election
+        if before is not None and before.replicas != after.replicas:
+            self.has_reassigned = True
         if before is not None and len(before.replicas) != len(after.replicas):
             self._replica_counts.setdefault(partition, []).append((before.partition_epoch, len(before.replicas)))
         self._set(partition, after)

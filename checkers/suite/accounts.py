@@ -38,6 +38,14 @@ _FENCED = frozenset(
 )
 
 
+def by_kind(events: Sequence[Event]) -> ByKind:
+    """Group the events of a history by their names."""
+    grouped: dict[str, list[Event]] = {}
+    for event in events:
+        grouped.setdefault(event.f, []).append(event)
+    return grouped
+
+
 def all_of(events: ByKind, kind: type[E]) -> Iterator[E]:
     """Yield the events of one class, in their order."""
     return (event for event in events.get(kind.F, ()) if isinstance(event, kind))

@@ -1,7 +1,8 @@
 """Runs the checkers of one history together."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from types import UnionType
 from typing import Any
 
 from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind
@@ -15,7 +16,7 @@ from fencepost.checkers.kafka.migration.views import EventView, header_for_mode,
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
-from fencepost.histories.event import FAULT, OK, Event
+from fencepost.histories.event import FAULT, Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, OPERATIONS
 
@@ -25,14 +26,14 @@ _OPERATIONS = frozenset({*OPERATIONS, *ENSEMBLE_OPERATIONS, *APPLICATION_OPERATI
 class _Route:
     """Where the events of one kind go.
 
-    first: the first of these events.
+    events: those that have taken it.
     handlers: in the order of their calls. owners: for each, a checker or the name of a part of the shared state.
     """
 
-    __slots__ = ("first", "handlers", "owners")
+    __slots__ = ("events", "handlers", "owners")
 
-    def __init__(self, first: Event, calls: list[tuple[BaseChecker | str, Handler]]) -> None:
-        self.first = first
+    def __init__(self, calls: list[tuple[BaseChecker | str, Handler]]) -> None:
+        self.events: list[Event] = []
         self.handlers = [handler for _, handler in calls]
         self.owners = {handler: owner for owner, handler in calls}
 
@@ -161,6 +162,7 @@ class _Group:
                 route = by_type[event.type][event.f]
             except KeyError:
                 route = by_type.setdefault(event.type, {})[event.f] = self._route(event)
+            route.events.append(event)
             for handler in route.handlers:
                 try:
                     handler(event)
@@ -189,7 +191,7 @@ class _Group:
                 handler = checker.feed
             if handler is not None:
                 calls.append((checker, handler))
-        self._all_routes.append(_Route(event, calls))
+        self._all_routes.append(_Route(calls))
         return self._all_routes[-1]
 
     def _fail(self, owner: BaseChecker | str, failure: str) -> None:
@@ -209,6 +211,8 @@ class _Group:
     def release(self) -> None:
         for part in (*self.active, *vars(self._state).values(), self._state):
             getattr(part, "__dict__", {}).clear()
+        for route in self._all_routes:
+            route.events.clear()
 
     def _result(self, kind: type[BaseChecker]) -> Result:
         checker = self._checkers.get(kind)
@@ -228,22 +232,27 @@ class _Group:
 
     def _audited(self, checker: BaseChecker, result: Result) -> Result:
         """Leave a claim open if a check of it was due and is missing. A checker without events is not applicable."""
-        seen = [route.first for route in self._all_routes]
         consumed = checker.consumes or frozenset()
         wanted = checker.needs.union(consumed.intersection(_OPERATIONS)) or consumed
-        if result.verdict == VALID and wanted and wanted.isdisjoint(event.f for event in seen):
+        if result.verdict == VALID and wanted and wanted.isdisjoint(route.events[0].f for route in self._all_routes):
             result.is_applicable = False
-        if checker.is_applicable:
-            completed = [event for event in seen if event.process is None or event.type == OK]
+        # A history without claims is of an earlier release, and is judged by what it has.
+        if checker.is_applicable and checker.header.claims is not None:
             for rule, kinds in checker.due.items():
-                cause = next((event for event in completed if isinstance(event, kinds)), None)
-                if cause is not None and not checker.checks_of(rule):
+                if not checker.checks_of(rule) and (cause := next(filter(checker.is_due, self._all(kinds)), None)):
                     missing = f"{rule.name} was never checked, although event {cause.index} ({cause.f}) calls for it"
                     checker.claim_of(rule).leave_open(Gap(GapKind.UNSETTLED, missing))
+            if checker.has_pending_checks:
+                checker.gap("it ended before it had made all of its checks", GapKind.UNSETTLED)
             # The conclusion waives a claim without comparisons only if a checker of it has run to its end.
             checker.claims.setdefault(ClaimId(checker.claim), Claim(checker.claim))
         result.claims = list(checker.claims.values())
         return result
+
+    def _all(self, kinds: type[Event] | UnionType) -> Iterator[Event]:
+        for route in self._all_routes:
+            if isinstance(route.events[0], kinds):
+                yield from route.events
 
 
 def run_checkers(

@@ -10,7 +10,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.policy.causes import NOTHING_TO_COMPARE
-from fencepost.checkers.suite.accounts import audit, count_challenges
+from fencepost.checkers.suite.accounts import audit, by_kind, count_challenges
 from fencepost.checkers.suite.completeness import check_completeness
 from fencepost.checkers.suite.requested import requested_claims
 from fencepost.histories.event import Event
@@ -41,14 +41,12 @@ def conclude(
         whole.leave_open(Gap(GapKind.DAMAGED, f"the claims in the history's header cannot be read: {error}"))
     for result in results:
         claims.add(_with_name(result.checker, claim) for claim in result.claims)
-    by_kind: dict[str, list[Event]] = {}
-    for event in events:
-        by_kind.setdefault(event.f, []).append(event)
+    grouped = by_kind(events)
     try:
-        check_completeness(header, by_kind, whole)
-        audit(header, by_kind, claims)
+        check_completeness(header, grouped, whole)
+        audit(header, grouped, claims)
         _close(header, requested, claims)
-        count_challenges(by_kind, claims)
+        count_challenges(grouped, claims)
     except Exception as error:  # An event lacks a field. The violations that the checkers have found still count.
         whole.leave_open(Gap(GapKind.CRASH, f"the claims could not be settled: {type(error).__name__}: {error}"))
     return Conclusion.of(claims.in_order(), sum(not result.is_applicable for result in results))

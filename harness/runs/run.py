@@ -213,8 +213,6 @@ def finish(
     gaps: what the caller knows against VALID. results: those of checkers that have read the events during the run.
     """
     results = check_events(header, events, watch) if results is None else results
-    if header.claims is None:
-        gaps = [*gaps, Gap(GapKind.CRASH, "the history's header has no claims")]
     conclusion = conclude(header, events, results, gaps)
     return make(
         header=header,

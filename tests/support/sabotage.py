@@ -5,25 +5,39 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
+from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.suite.accounts import by_kind
 from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.checkers.suite.completeness import check_completeness
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
+from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 
 Spoil = Callable[[type[BaseChecker]], type[BaseChecker]]
+#: The kinds of read, each with the field that has what was read.
+READS = (
+    ("final-read", "records"),
+    ("poll", "records"),
+    ("final-offsets", "offsets"),
+    ("fetch-offsets", "offsets"),
+    ("app-log", "batches"),
+)
 
 
 def verdict(header: Header, events: Sequence[Event]) -> str:
     """Check a history as a run does. Unlike a stored one, it has no digest that would show an edit."""
+    check_completeness(header, by_kind(events), whole := Claim(ClaimKind.COMPLETE_RUN))
+    if whole.gaps:  # No checker can make it valid then, and they take a hundred times as long.
+        return "unknown"
     return conclude(header, events, run_checkers(header, events)).verdict
 
 
 @dataclass
 class Run:
-    """A valid history. Each method returns the verdict after one change."""
+    """A valid history. The methods that begin with `with` return the verdict after one change."""
 
     header: Header
     events: Sequence[Event]
@@ -42,10 +56,13 @@ class Run:
         yield from ((name,) for name in self.header)
         yield from ((part, name) for part in ("application", "client") for name in self.header.get(part, ()))
 
-    def without_kind(self, kind: str) -> str:
-        """The others are numbered again, as if the model had never recorded that kind."""
-        kept = (event for event in self.events if event.f != kind)
+    def without_events(self, is_dropped: Callable[[Event], bool]) -> str:
+        """The others are numbered again, as if these had never been recorded. A skipped index would be noticed."""
+        kept = (event for event in self.events if not is_dropped(event))
         return verdict(self.header, [event._replace(index=index) for index, event in enumerate(kept)])
+
+    def without_kind(self, kind: str) -> str:
+        return self.without_events(lambda event: event.f == kind)
 
     def without_field(self, path: tuple[str, ...]) -> str:
         return verdict(Header.of(_without(self.header, path)), self.events)
@@ -60,19 +77,26 @@ class Run:
         events = [emptied(one) if _is_answer(one, kind) and one.value.get(field) else one for one in self.events]
         return verdict(self.header, events)
 
-    def working_checkers(self) -> list[type[BaseChecker]]:
-        """Return the checkers that have made or skipped a check."""
-        working = {_name(result) for result in self.results if _work([result])}
-        return [checker for checker in CHECKERS if checker.name in working]
+    def unnoticed_checkers(self, spoil: Spoil) -> list[str]:
+        """Return the checkers that make fewer checks when they alone are spoilt, while the run stays valid."""
+        spoilt = run_checkers(self.header, self.events, [spoil(checker) for checker in CHECKERS])
+        unnoticed = []
+        for sound, broken in zip(self.results, spoilt, strict=True):
+            if broken.verdict != "unknown" and (broken.crashed or _work(broken) < _work(sound)):
+                results = [broken if one is sound else one for one in self.results]
+                if conclude(self.header, self.events, results).verdict == "valid":
+                    unnoticed.append(sound.checker)
+        return unnoticed
 
-    def with_spoilt(self, checker: type[BaseChecker], spoil: Spoil) -> str | None:
-        """None if the spoilt checker makes all the checks that the sound one makes."""
-        own = [result for result in self.results if _name(result) == checker.name]
-        others = [result for result in self.results if _name(result) != checker.name]
-        spoilt = run_checkers(self.header, self.events, [spoil(checker)])
-        if _work(spoilt) == _work(own) and not any(result.crashed for result in spoilt):
-            return None
-        return conclude(self.header, self.events, [*others, *spoilt]).verdict
+    def unnoticed(self) -> set[str]:
+        """Make every change, and name those after which the run is still valid."""
+        assert verdict(self.header, self.events) == "valid"
+        return {
+            *(f"no {kind}" for kind in self.kinds if self.without_kind(kind) == "valid"),
+            *(f"header without {'.'.join(path)}" for path in self.fields if self.without_field(path) == "valid"),
+            *(f"empty {one[0]}" for one in READS if self.has_read(*one) and self.with_empty_reads(*one) == "valid"),
+            *(f"{name} {how}" for how, spoil in SPOILS.items() for name in self.unnoticed_checkers(spoil)),
+        }
 
 
 def _without(data: Any, path: tuple[str, ...]) -> dict[str, Any]:
@@ -86,12 +110,8 @@ def _is_answer(event: Event, kind: str) -> bool:
     return event.f == kind and (event.process is None or event.type == OK) and isinstance(event.value, dict)
 
 
-def _name(result: Result) -> str:
-    return result.checker.removesuffix(ZOOKEEPER_SIDE)
-
-
-def _work(results: Sequence[Result]) -> int:
-    return sum(claim.comparisons + claim.waived.total() for result in results for claim in result.claims)
+def _work(result: Result) -> int:
+    return sum(claim.comparisons + claim.waived.total() for claim in result.claims)
 
 
 def _overriding(**methods: object) -> Spoil:

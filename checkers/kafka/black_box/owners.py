@@ -8,6 +8,8 @@ nothing. The description must begin after both callbacks, and end before either 
 static member is exempt, because the group still lists it after it has left.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
@@ -16,7 +18,7 @@ from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 
 
@@ -26,6 +28,7 @@ class DescribedOwners(BaseChecker):
     name = "described-owners"
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (DOUBLE_OWNER,)
+    due = MappingProxyType({DOUBLE_OWNER: ev.DescribeGroup})
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"consumer-rebalanced"})
 
@@ -35,6 +38,9 @@ class DescribedOwners(BaseChecker):
         self._owners: dict[tuple[str | None, str], dict[str, ev.ConsumerRebalanced]] = {}
         self._begun: dict[int | None, int] = {}
         self._is_described = False
+
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.DescribeGroup) and event.type == OK and any(event.members.values())
 
     @handles()
     def _on_rebalanced(self, event: ev.ConsumerRebalanced) -> None:

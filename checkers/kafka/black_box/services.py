@@ -7,11 +7,13 @@ A service is checked only if requests to it kept failing for the whole recovery 
 settings.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import BaseChecker, Target
-from fencepost.checkers.kafka.recovery.services import SERVICE_RULES, SERVICES
+from fencepost.checkers.kafka.recovery.services import READABLE, SERVICE_RULES, SERVICES
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -26,6 +28,7 @@ class Services(BaseChecker):
     name = "services"
     claim = ClaimKind.RECOVERY
     rules = SERVICE_RULES
+    due = MappingProxyType({READABLE: ev.FinalRead})
     targets = (Target.REAL_KAFKA,)
     consumes = frozenset({"heal", *SERVICES}) - {"delete-topic"}  # only simulated workloads test that
 
@@ -36,6 +39,10 @@ class Services(BaseChecker):
         self._lacking: dict[str | None, bool] = {}
         #: (operation, key, acks of a produce) -> its last failure after the heal, or None once it has succeeded
         self._refused: dict[tuple[str, str, int], Event | None] = {}
+
+    def is_due(self, event: Event) -> bool:
+        heal = self.state.faults.heal
+        return heal is not None and event.type == OK and event.index > heal.index
 
     def feed(self, event: Event) -> None:
         if event.f == "create-topic" and (event.type == OK or is_refusal(event.error)):

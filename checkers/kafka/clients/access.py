@@ -16,7 +16,9 @@ DESCRIBE or ALL removes. A produce with acks=0 has no response and is not checke
 checked, because they do not report what they have applied.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from types import MappingProxyType
+from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -45,12 +47,17 @@ Denial = tuple[str, str, str, str]
 Checked = ev.Produce | ev.Poll | ev.CommitOffsets | ev.FetchOffsets | ev.DescribeConfig
 
 
+def _is_denial(kind: str, fields: Mapping[str, Any]) -> bool:
+    return kind == "AccessControlEntryRecord" and fields["permission"] == "DENY"
+
+
 class DenialEnforced(BaseChecker):
     """`header.principals` lists the principal of each client, in the order of the clients."""
 
     name = "access"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (DENIAL,)
+    due = MappingProxyType({DENIAL: ev.MetadataApplied})
     needs = frozenset({"metadata-applied"})
     consumes = frozenset({ev.CreateAcl.F})
 
@@ -76,6 +83,11 @@ class DenialEnforced(BaseChecker):
         """Only if the header names the clients' principals, and the brokers have an authorizer."""
         return bool(header.principals) and header.properties.get("authorizer.class.name") != ""
 
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.MetadataApplied) and any(
+            _is_denial(kind, fields) for _, kind, fields in event.records
+        )
+
     # --- the denials in force -------------------------------------------------------------------------------------
 
     @handles()
@@ -94,11 +106,12 @@ class DenialEnforced(BaseChecker):
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         for offset, kind, fields in event.records:
-            if offset >= self._known_end and kind == "AccessControlEntryRecord" and fields["permission"] == "DENY":
+            if offset >= self._known_end and _is_denial(kind, fields):
                 denial = (fields["principal"], fields["operation"], fields["resource_type"], fields["resource_name"])
                 if denial in self._in_doubt or denial in self._deleting.values():
                     self.skip(DENIAL, NOT_OBSERVED)
                 else:
+                    self.compared(DENIAL)  # with the deletions that are under way
                     self._denials[denial] = (offset, event.index)
         if event.role == "controller":
             if event.end_offset > self._known_end:

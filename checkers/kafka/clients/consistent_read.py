@@ -8,6 +8,7 @@ orders-0 from a replaced leader. A later poll returns "p2-4" at offset 9 of the 
 """
 
 from collections import defaultdict
+from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import polls_of
@@ -34,6 +35,7 @@ class ConsistentRead(BaseChecker):
     name = "consistent-read"
     claim = ClaimKind.ACKNOWLEDGED_RECORDS
     rules = (CONSISTENT,)
+    due = MappingProxyType({CONSISTENT: ev.Poll | ev.FinalRead})
     is_local = True
     needs = frozenset({"log-append", "leader-start", "metadata-applied"})
 
@@ -43,6 +45,9 @@ class ConsistentRead(BaseChecker):
         self._first_reads: dict[str, dict[int, tuple[LogEntry, Event]]] = defaultdict(dict)
         #: partition -> the entries that were read before the ledger counted them as committed
         self._uncommitted_reads: dict[str, list[tuple[LogEntry, Event]]] = {}
+
+    def is_due(self, event: Event) -> bool:
+        return any(records for poll in polls_of(event) for records in poll.values())
 
     @handles(*COMPLETIONS)
     def _on_polls(self, event: ev.Poll | ev.Txn) -> None:

@@ -11,6 +11,7 @@ brokers report that. Others have it 0.3 s after its creation if there has been n
 after a time without faults. Until then, and after an indeterminate deletion, a missing check is only counted.
 """
 
+from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -22,6 +23,7 @@ from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, nee
 from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
+from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -51,6 +53,7 @@ class ConsultedAcls(BaseChecker):
     name = "consulted-acls"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (CONSULTED,)
+    due = MappingProxyType({CONSULTED: ev.Produce})
     views = (View.WHOLE,)
     needs = frozenset({"authorised"})
 
@@ -80,6 +83,11 @@ class ConsultedAcls(BaseChecker):
         #: (principal, operation, resource) -> the index of the last decision
         self._decided: dict[tuple[str, str, str | None], int] = {}
         self._open: dict[int, Event] = {}
+
+    def is_due(self, event: Event) -> bool:
+        timeline, resource = self.state.timeline, f"topic:{topic_of(event.key or '')}"
+        last = timeline.last(event.index, ev.CreateAcl, ev.DeleteAcl, key=resource)
+        return event.type == OK and isinstance(last, ev.CreateAcl) and last.type == OK
 
     @handles()
     def _on_fault(self, event: ev.Injected) -> None:

@@ -25,6 +25,7 @@ continues.
 """
 
 import re
+from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -68,6 +69,7 @@ class FalseRefusals(BaseChecker):
     name = "false-refusals"
     claim = ClaimKind.RECOVERY
     rules = (FALSE_REFUSAL,)
+    due = MappingProxyType({FALSE_REFUSAL: _OnPartition | _OnTopic | _OnGroup})
     views = (View.WHOLE,)
     needs = frozenset({"authorised", "log-truncate"})
 
@@ -102,6 +104,9 @@ class FalseRefusals(BaseChecker):
         self._moves: dict[int, ev.ElectLeader | ev.Reassign] = {}
         #: topic -> the request to create it; None if there were several, or if the topic existed before
         self._first_creations: dict[str | None, Event | None] = {}
+
+    def is_due(self, event: Event) -> bool:
+        return event.type not in (INVOKE, OK)
 
     @handles()
     def _on_consumer(self, event: ev.ConsumerState) -> None:

@@ -17,6 +17,7 @@ Reads are checked in `metadata.reads`, because a broker answers them from its ow
 """
 
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -106,6 +107,7 @@ class ClientMetadata(BaseChecker):
     name = "client-metadata"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (LINEARIZABLE,)
+    due = MappingProxyType({LINEARIZABLE: ev.CreateTopic})
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     needs = frozenset({"metadata-applied"})
 
@@ -118,6 +120,9 @@ class ClientMetadata(BaseChecker):
         self._names: dict[str, str] = {}
         self._last: Event | None = None
         self._with_zookeeper = header.mode in ("zk", "migration")
+
+    def is_due(self, event: Event) -> bool:
+        return event.type == OK and bool(self.state.metadata.created)
 
     @handles()
     def _on_write(self, event: _Change) -> None:

@@ -22,6 +22,7 @@ partition more than once is counted as not checked.
 """
 
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -107,6 +108,7 @@ class ClientOffsets(BaseChecker):
     name = "client-offsets"
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (OFFSETS, GENERATIONS)
+    due = MappingProxyType({OFFSETS: ev.OffsetFetch, GENERATIONS: ev.GroupGeneration})
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -126,6 +128,9 @@ class ClientOffsets(BaseChecker):
         self._transactional: set[tuple[str, str]] = set()
         self._unknown = 0
         self._last: Event | None = None
+
+    def is_due(self, event: Event) -> bool:
+        return super().is_due(event) and (not isinstance(event, ev.OffsetFetch) or event.is_from_coordinator)
 
     @handles()
     def _on_any(self, event: Event) -> None:

@@ -31,7 +31,7 @@ class ConsumerRequests(ExchangeChecker):
     name = "consumer-requests"
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE)
-    due = MappingProxyType({FOLLOWS: ev.ConsumerGroupChanged})
+    due = MappingProxyType({STALE: ev.OffsetCommitAccepted, FOLLOWS: ev.ConsumerGroupChanged})
     needs = frozenset({ev.GroupRequest.F, _Group.F})
 
     def __init__(self, header: Header, state: SharedState) -> None:

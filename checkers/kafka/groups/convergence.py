@@ -28,6 +28,7 @@ unreached target in its group is counted as `not-observed`. The others must stil
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
@@ -89,6 +90,7 @@ class Convergence(ConsumerChecker):
     name = "convergence"
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (CONVERGES,)
+    due = MappingProxyType({CONVERGES: ev.ConsumerRebalanced})
     consumes = frozenset({"heal"})
 
     @classmethod
@@ -362,6 +364,7 @@ class UnobservedGroups(BaseChecker):
     name = "unobserved-groups"
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (CONVERGES,)
+    due = MappingProxyType({CONVERGES: ev.Subscribe})
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:

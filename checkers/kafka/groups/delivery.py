@@ -25,6 +25,7 @@ commit of that partition. These are counted as not checked:
 
 from collections import defaultdict
 from dataclasses import dataclass, field
+from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -91,6 +92,7 @@ class Delivery(ConsumerChecker):
     name = "delivery"
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (AFTER_REVOCATION, NOT_AHEAD, HAND_OVER)
+    due = MappingProxyType({AFTER_REVOCATION: ev.Poll, NOT_AHEAD: ev.CommitOffsets})
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     needs: frozenset[str] = frozenset()  # polls and commits suffice for AutoCommitNotAhead
     consumes = frozenset({ev.ConsumerState.F, ev.NodeStopped.F})  # through the timeline
@@ -112,6 +114,14 @@ class Delivery(ConsumerChecker):
         self._moved = MovedOffsets(state)
         #: The records of transactions that may not have committed. A consumer at `read_committed` skips them.
         self._uncommitted: set[str] = set()
+
+    def is_due(self, event: Event) -> bool:
+        if event.type != OK:
+            return False
+        if isinstance(event, ev.Poll):
+            return event.consumer is not None and any(event.records.values())
+        is_reporting = self._is_real or bool(self.state.timeline.all(ev.ConsumerRebalanced, key=event.key))
+        return is_reporting and isinstance(event, ev.CommitOffsets) and bool(event.offsets)
 
     @handles()
     def _on_expired(self, event: ev.OffsetExpired) -> None:

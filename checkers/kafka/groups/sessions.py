@@ -42,7 +42,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
     name = "sessions"
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (SILENT, EARLY, FOLLOWS)
-    due = MappingProxyType({FOLLOWS: ev.GroupMemberRemoved, EARLY: ev.GroupMemberExpired})
+    due = MappingProxyType({SILENT: ev.GroupAssignment, FOLLOWS: ev.GroupMemberRemoved, EARLY: ev.GroupMemberExpired})
     needs = frozenset({ev.GroupRequest.F})
     frequent = frozenset({ev.DerivedState.F, ev.GroupResponse.F})
 

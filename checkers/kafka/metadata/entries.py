@@ -97,6 +97,10 @@ class MetadataEntries(BaseChecker):
         if not self._was_migrated:
             self._applied.take(event)
 
+    @property
+    def has_pending_checks(self) -> bool:
+        return bool(self._reads)
+
     def finish(self) -> Result:
         self._check_reads()
         return super().finish()

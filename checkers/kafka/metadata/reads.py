@@ -95,6 +95,10 @@ class MetadataReads(BaseChecker):
             self._check_topics(event)
         self._reads.clear()
 
+    @property
+    def has_pending_checks(self) -> bool:
+        return bool(self._reads)
+
     def finish(self) -> Result:
         self._check_reads()
         if self._reads_without_offset:

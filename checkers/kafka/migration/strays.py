@@ -9,6 +9,7 @@ majorities of the quorum and the ensemble.
 """
 
 from collections.abc import Iterator
+from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.kafka.checker import View
@@ -29,6 +30,7 @@ class StrayReplicas(MigrationChecker, DeadlineChecker):
     name = "migration-strays"
     claim = ClaimKind.RECOVERY
     rules = (STRAY,)
+    due = MappingProxyType({STRAY: ev.QuietEnd})
     views = (View.QUORUM,)
     needs = frozenset({"log-opened", "replica-stopped", "metadata-applied", "migration-state"})
     #: The quorum's fetches only show that time passes.
@@ -52,6 +54,9 @@ class StrayReplicas(MigrationChecker, DeadlineChecker):
         #: The event with which a controller began the dual writes that it still does.
         self._driver: ev.MigrationState | None = None
 
+    def is_due(self, event: Event) -> bool:
+        return self.state.metadata.is_migrated
+
     def feed(self, event: Event) -> None:
         metadata = self.state.metadata
         match event:
@@ -72,6 +77,8 @@ class StrayReplicas(MigrationChecker, DeadlineChecker):
                 self._held = {replica: None for replica in self._held if self._is_on_zookeeper(replica[0])}
             case _:
                 return
+        if metadata.is_migrated and isinstance(event, ev.MetadataApplied):
+            self.compared(STRAY)  # the new assignments with the replicas that are held
         self.run_only(self._deletion, event, filter(self._is_stray, self._held) if metadata.is_migrated else ())
 
     def _is_on_zookeeper(self, broker: int) -> bool:

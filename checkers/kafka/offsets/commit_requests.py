@@ -22,7 +22,7 @@ from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 
 AS_SENT = Rule(
@@ -47,7 +47,7 @@ class CommitRequests(ExchangeChecker):
     name = "commit-requests"
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (AS_SENT, RETAINED)
-    due = MappingProxyType({RETAINED: ev.OffsetExpired})
+    due = MappingProxyType({AS_SENT: ev.CommitOffsets | ev.AppCommit, RETAINED: ev.OffsetExpired})
     needs = frozenset({ev.GroupRequest.F, ev.OffsetCommitAccepted.F})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -58,6 +58,13 @@ class CommitRequests(ExchangeChecker):
         self._commits: dict[tuple[str, str | None], list[_Commit]] = {}
         #: (coordinator, group) -> the earliest event with which it can have become empty; None while it has members
         self._emptied: dict[tuple[int, str], Event | None] = {}
+
+    def is_due(self, event: Event) -> bool:
+        if isinstance(event, ev.CommitOffsets):
+            return event.type == OK and event.record_offset >= 0
+        if isinstance(event, ev.AppCommit):
+            return event.type == OK and bool(event.offsets) and not event.transactional_id
+        return True
 
     # --- commits --------------------------------------------------------------------------------------------------
 

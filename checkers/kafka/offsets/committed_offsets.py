@@ -162,6 +162,13 @@ class CommittedOffsets(Generations):
             self._balance.acknowledged(invocation, event)
             self._committed(invocation, event)
         elif isinstance(invocation, ev.OffsetFetch) and isinstance(event, ev.OffsetFetch):
+            if (
+                invocation.partitions
+                and not event.offsets
+                and self.header.claims is not None
+                and self.is_new(event.key)
+            ):
+                self.gap(f"the answer of event {event.index} ({event.f}) has none of the offsets", GapKind.UNSETTLED)
             self._fetched(invocation, event)
 
     def _committed(self, invocation: ev.CommitOffsets, event: ev.CommitOffsets) -> None:

@@ -16,6 +16,7 @@ topic. `CommittedOffsetReadable` finds offsets that vanish without a tombstone.
 """
 
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -81,6 +82,7 @@ class OffsetDeletions(BaseChecker):
     name = "offset-deletions"
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (STAYS_DELETED, REQUESTED)
+    due = MappingProxyType({REQUESTED: ev.Tombstone})
     needs = frozenset({"offset-commit-accepted", "offset-deleted", "coordinator-loaded"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -95,6 +97,9 @@ class OffsetDeletions(BaseChecker):
         #: (coordinator, place) -> the index of the last tombstone that its log refused
         self._refusals: dict[tuple[int | None, _Place], int] = {}
         self._open: dict[int, _Open] = {}
+
+    def is_due(self, event: Event) -> bool:
+        return event.error is None
 
     @handles()
     def _on_accepted(self, event: ev.OffsetsAccepted) -> None:

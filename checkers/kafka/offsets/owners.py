@@ -18,6 +18,7 @@ counted as not checked during a commit of that partition, or if the ZooKeeper se
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -28,7 +29,7 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
@@ -62,6 +63,7 @@ class OffsetOwners(BaseChecker):
     name = "offset-owners"
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (STALE, MONOTONE, AGREE)
+    due = MappingProxyType({STALE: ev.OffsetCommitAccepted})
     needs = frozenset({"partition-owned", "offset-commit-accepted"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -74,6 +76,9 @@ class OffsetOwners(BaseChecker):
         self._open: dict[int, ev.CommitOffsets | ev.OffsetFetch] = {}
         #: process -> the commits of its group that overlap with its open fetch
         self._overlapping: dict[int, list[ev.CommitOffsets]] = {}
+
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.OffsetCommitAccepted) and event.store == ZOOKEEPER and bool(event.offsets)
 
     @handles()
     def _on_owned(self, event: ev.PartitionOwned) -> None:

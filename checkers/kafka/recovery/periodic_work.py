@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
@@ -139,6 +140,7 @@ class PreferredLeaders(DeadlineChecker):
     name = "preferred-leaders"
     claim = ClaimKind.RECOVERY
     rules = (PREFERRED,)
+    due = MappingProxyType({PREFERRED: ev.LeaderStart})
     needs = frozenset({"controller-claimed"})
     frequent = frozenset({"metadata-applied"})
 
@@ -169,6 +171,8 @@ class PreferredLeaders(DeadlineChecker):
         self._displaced: dict[str, PartitionMetadata] = {}
         #: broker -> the number of partitions that prefer it; empty during a reassignment. None if it is outdated.
         self._shares: Counter[int] | None = None
+        #: How often a partition was found not to be displaced, and so needed no clock.
+        self._balanced = 0
 
     @handles()
     def _on_claim(self, event: ev.ControllerClaimed | ev.ControllerRenounced | ev.NodeStopped) -> None:
@@ -195,8 +199,13 @@ class PreferredLeaders(DeadlineChecker):
                 self._displaced[change.partition] = state
             else:
                 self._displaced.pop(change.partition, None)
+                self._balanced += 1
         if self._displaced or self.clocks:
             self.run_only(self._election, event, self._find_electable())
+
+    def finish(self) -> Result:
+        self.compared(PREFERRED, self._balanced)
+        return super().finish()
 
     def _find_electable(self) -> list[tuple[int, str]]:
         """In ZooKeeper mode, a reassignment suspends balancing, and a broker may lack a share of its partitions."""

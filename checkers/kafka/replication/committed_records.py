@@ -65,7 +65,7 @@ class CommittedRecords(BaseChecker):
     name = "committed-records"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (COMPLETENESS, NOWHERE, LASTS)
-    due = MappingProxyType({COMPLETENESS: ev.LeaderStart})
+    due = MappingProxyType({NOWHERE: ev.LeaderStart, COMPLETENESS: ev.LeaderStart})
     is_local = True
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
     consumes = Ledger.consumes

@@ -4,9 +4,12 @@
 while the ISR is [1]. No other rule notices the missing copies, unless a fault hits just then.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
@@ -21,7 +24,11 @@ class Reassignments(BaseChecker):
     name = "reassignments"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (KEEPS_COPIES,)
+    due = MappingProxyType({KEEPS_COPIES: ev.QuietEnd})
     needs = consumes = frozenset({"metadata-applied"})
+
+    def is_due(self, event: Event) -> bool:
+        return self.state.metadata.has_reassigned
 
     def feed(self, event: Event) -> None:
         changes = self.state.metadata.changes

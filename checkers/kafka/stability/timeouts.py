@@ -15,6 +15,7 @@ from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.policy.causes import MOVED_CLOCK
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 
 EARLY = timed_rule("NoEarlyTimeout", "A member is expelled only after a whole timeout, which each new leader restarts.")
@@ -26,7 +27,7 @@ class Timeouts(BaseChecker):
     name = "timeouts"
     claim = ClaimKind.RECOVERY
     rules = (EARLY,)
-    due = MappingProxyType({EARLY: ev.GroupMemberExpired | ev.ZkSessionExpired})
+    due = MappingProxyType({EARLY: ev.BrokerChanged | ev.GroupMemberExpired | ev.ZkSessionExpired})
     views = (View.WHOLE,)
     #: With these a timeout starts, so a run that has them is checked.
     consumes = frozenset({"coordinator-loading", "controller-claimed", "zk-state", "leader-start"})
@@ -35,6 +36,9 @@ class Timeouts(BaseChecker):
     def is_wanted(cls, header: Header) -> bool:
         """Older histories keep their verdicts."""
         return header.offers(ev.GroupMemberExpired.F)
+
+    def is_due(self, event: Event) -> bool:
+        return not isinstance(event, ev.BrokerChanged) or event.state == "FENCED"
 
     @handles()
     def _on_member_expired(self, event: ev.GroupMemberExpired) -> None:

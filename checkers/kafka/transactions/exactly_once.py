@@ -13,6 +13,7 @@ group's offset or owner of that partition. The loss of a later input explains a 
 processed a record from after that loss.
 """
 
+from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -50,8 +51,12 @@ class ExactlyOnce(TransactionChecker):
     name = "exactly-once"
     claim = ClaimKind.TRANSACTIONS
     rules = (EXACTLY_ONCE,)
+    due = MappingProxyType({EXACTLY_ONCE: ev.Txn})
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = frozenset({"txn", "final-read", "final-offsets"})
+
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.Txn) and event.type == OK and bool(event.transform)
 
     def finish(self) -> Result:
         history = self.state.transactions

@@ -4,6 +4,8 @@
 commit at 5.3 s, and succeeds. A commit that A called before 5.1 s may succeed, because it may have been decided first.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import Target
@@ -11,7 +13,7 @@ from fencepost.checkers.kafka.transactions.base import FENCING, TransactionCheck
 from fencepost.checkers.state.transactions import Call, Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import OK
+from fencepost.histories.event import OK, Event
 
 
 class ReplacedProducers(TransactionChecker):
@@ -20,18 +22,15 @@ class ReplacedProducers(TransactionChecker):
     name = "replaced-producers"
     claim = ClaimKind.TRANSACTIONS
     rules = (FENCING,)
+    due = MappingProxyType({FENCING: ev.QuietEnd})
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = frozenset({"txn", "init-transactions"})
 
+    def is_due(self, event: Event) -> bool:
+        return bool(self._replaced())
+
     def finish(self) -> Result:
-        history = self.state.transactions
-        visible, successors = history.visible(), self._successors()
-        replaced = [
-            (each, successor)
-            for each in history.all
-            if (successor := successors.get((each.id, each.completion.producer))) is not None
-            and successor.completion.time_us < each.ending_us
-        ]
+        visible, replaced = self.state.transactions.visible(), self._replaced()
         self.compared(FENCING, len(replaced))
         for transaction, successor in replaced:
             did = transaction.completion
@@ -40,6 +39,16 @@ class ReplacedProducers(TransactionChecker):
             ):
                 self._report(transaction, successor)
         return super().finish() if replaced else self.not_applicable()
+
+    def _replaced(self) -> list[tuple[Transaction, Call[ev.InitTransactions]]]:
+        """Return the transactions that were still open when another producer had taken over their id."""
+        successors = self._successors()
+        return [
+            (each, successor)
+            for each in self.state.transactions.all
+            if (successor := successors.get((each.id, each.completion.producer))) is not None
+            and successor.completion.time_us < each.ending_us
+        ]
 
     def _successors(self) -> dict[tuple[str, str], Call[ev.InitTransactions]]:
         """Return, for each (id, producer), the first initialisation of that id that began after its own had ended."""

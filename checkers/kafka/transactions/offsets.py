@@ -11,6 +11,7 @@ still respond.
 *OffsetInUseNeverExpires.* Neither an offset nor its group expires while a transaction has it pending (KAFKA-19163).
 """
 
+from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -55,6 +56,7 @@ class TransactionalOffsets(TransactionChecker):
     name = "transactional-offsets"
     claim = ClaimKind.TRANSACTIONS
     rules = (STABLE, IN_USE)
+    due = MappingProxyType({STABLE: ev.OffsetFetch})
     needs = frozenset({"txn-offsets-accepted"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -62,6 +64,9 @@ class TransactionalOffsets(TransactionChecker):
         #: (group, partition) -> its commits
         self._commits: dict[tuple[str | None, str], list[_Commit]] = {}
         self._invoked: dict[int | None, ev.OffsetFetch] = {}
+
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.OffsetFetch) and event.type == OK and event.zxids is None and bool(event.offsets)
 
     @handles(INVOKE, OK)
     def _on_fetch(self, event: ev.OffsetFetch) -> None:

@@ -12,6 +12,8 @@ coordinator's partition was not polled, the verdict is then UNKNOWN. An error th
 is no failure of the transaction.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
@@ -127,6 +129,7 @@ class TransactionProgress(AfterFaults):
     name = "transaction-progress"
     claim = ClaimKind.TRANSACTIONS
     rules = (ENDS, HANGING)
+    due = MappingProxyType({ENDS: ev.Txn, HANGING: ev.QuietEnd})
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = frozenset({"final-read"})
 
@@ -136,6 +139,14 @@ class TransactionProgress(AfterFaults):
         #: transactional id -> its late failures since its last late commit. `_committed` has the ids with one.
         self._failures: dict[str, list[tuple[Event, ev.TransactionalOperation]]] = {}
         self._committed: set[str] = set()
+
+    def is_due(self, event: Event) -> bool:
+        history, late_us = self.state.transactions, self.late_us
+        if not isinstance(event, ev.Txn):
+            return bool(history.final_reads)
+        if late_us is None or event.type != OK or not event.sends:
+            return False
+        return any(each.completion is event and each.invocation.time_us >= late_us for each in history.all)
 
     @handles()
     def _on_operation(self, event: ev.TransactionalOperation) -> None:

@@ -19,6 +19,7 @@ its marker.
 """
 
 from bisect import bisect_left, bisect_right
+from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
@@ -33,7 +34,7 @@ from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAIL, OK
+from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
@@ -55,6 +56,7 @@ class TransactionReads(TransactionChecker):
     name = "transaction-reads"
     claim = ClaimKind.TRANSACTIONS
     rules = (ATOMICITY, ABORTED, PRECOMMITTED, SKIPPED)
+    due = MappingProxyType({ATOMICITY: ev.Txn})
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = frozenset({"txn", "poll"})
 
@@ -63,6 +65,9 @@ class TransactionReads(TransactionChecker):
         self._has_tried_final_reads = False
         #: The records of committed transactions that no final read covers.
         self._unchecked: list[str] = []
+
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.Txn) and event.type == OK and bool(event.sends)
 
     @handles()
     def _on_final_read(self, event: ev.FinalRead) -> None:

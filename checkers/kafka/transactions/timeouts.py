@@ -55,7 +55,7 @@ class TransactionTimeouts(AfterFaults):
     name = "transaction-timeouts"
     claim = ClaimKind.TRANSACTIONS
     rules = (HANGING, ENDS, SPURIOUS)
-    due = MappingProxyType({SPURIOUS: ev.Txn})
+    due = MappingProxyType({ENDS: ev.QuietEnd, SPURIOUS: ev.Txn})
     needs = frozenset({"txn-state-written"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -63,6 +63,12 @@ class TransactionTimeouts(AfterFaults):
         self._timing = header.timing
         #: producer -> the reason, if any, for its reported error; until it commits again
         self._disturbed: dict[str, Reason | None] = {}
+
+    def is_due(self, event: Event) -> bool:
+        if not isinstance(event, ev.QuietEnd):
+            return super().is_due(event)
+        states = (state for states in self.state.transaction_logs.states.values() for state in states)
+        return any(state.name in PREPARED and state.partition.is_committed(state.entry) for state in states)
 
     # --- too early ------------------------------------------------------------------------------------------------
 

@@ -188,6 +188,7 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
     """
     for host in cluster.sandbox.hosts.values():
         host.kill()
+    begun = dict(cluster.recorder.begun)  # first, because a client that hangs may still add events
     events = list(cluster.recorder.events)  # a client that did not stop may still write
     if spec.is_scenario:
         heal = next((event for event in events if event.f == "heal"), events[-1])
@@ -200,6 +201,7 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
         brokers=list(cluster.brokers),
         zookeepers=list(cluster.zookeepers),
         clients=list(cluster.client_ids),
+        begun_operations=begun,
         fired_faults=sorted(cluster.fired_faults),
         gaps=list(dict.fromkeys(cluster.gaps)),
         recovery_checked=cluster.recovery_checked,

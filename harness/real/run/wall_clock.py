@@ -4,10 +4,11 @@ import heapq
 import itertools
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import MARKS
 
@@ -86,7 +87,7 @@ class WallClock:
 class WallRecorder(Recorder):
     """Stamps each event with the time at which it is recorded, so that the order of events agrees with their times."""
 
-    __slots__ = ("_clock", "_fault", "_lock")
+    __slots__ = ("_clock", "_fault", "_lock", "begun")
 
     def __init__(self, clock: WallClock) -> None:
         super().__init__()
@@ -94,6 +95,8 @@ class WallRecorder(Recorder):
         self._lock = threading.Lock()
         #: The last fault: the number of the callback that recorded it, and its event's index.
         self._fault = (-1, 0)
+        #: The number of operations of each kind that clients have begun.
+        self.begun: Counter[str] = Counter()
 
     @property
     def fault_under_way(self) -> int | None:
@@ -120,6 +123,8 @@ class WallRecorder(Recorder):
 
     def _add(self, event: Event) -> None:
         with self._lock:
+            if event.type == INVOKE:
+                self.begun[event.f] += 1
             if event.type == FAULT and event.f not in MARKS:
                 self._fault = self._clock.callbacks, len(self.events)
             super()._add(event._replace(index=len(self.events), time_us=self._clock.elapsed_us))

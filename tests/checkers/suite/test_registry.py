@@ -10,6 +10,7 @@ from fencepost.checkers import kafka
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.suite.checker_set import CheckerSet
+from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.checkers.suite.registry import CHECKERS, RULES, find_rule
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
@@ -98,3 +99,9 @@ def test_a_rule_is_found_by_its_name_and_its_checker(name, checker, words):
 
 def test_no_rule_is_found_if_there_is_none_or_two_could_be_meant():
     assert (find_rule("NoSuchRule"), find_rule("LogMatching")) == (None, None)
+
+
+def test_every_checker_with_rules_works_for_a_guarantee():
+    """The two checkers of a user's program choose their claims from the header."""
+    unclaimed = [checker.name for checker in CHECKERS if checker.rules and not checker.claim.is_guarantee]
+    assert unclaimed == list(OWN_CHECKERS), "set their `claim`"

@@ -1,0 +1,174 @@
+"""Finds kinds of event that a history must have, because it has others that cannot happen without them.
+
+Example: a broker became a leader in KRaft mode, so a controller must have been elected. If the model forgets to record
+elections, their checker has nothing to object to, and only this comparison keeps the run from being VALID.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.rule import KRAFT, WITH_ZOOKEEPER
+from fencepost.checkers.suite.accounts import ByKind, all_of
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
+from fencepost.histories.vocabulary.declaration import Declared
+
+
+class Trace(NamedTuple):
+    """An event that cannot have happened without others.
+
+    cause: its class; of an operation, only the `ok` counts.
+    effects: the history must have an event of each of these classes.
+    when: only the causes that it accepts count.
+    modes: the modes in which this is so; empty for all.
+    """
+
+    cause: type[Declared]
+    effects: tuple[type[Declared], ...]
+    when: Callable[[Any], object] = lambda event: True
+    modes: tuple[str, ...] = ()
+
+
+class Transition(NamedTuple):
+    """A change that a process cannot make without recording an event.
+
+    kinds: the events to compare. Each is compared with the one before it of the same process and key.
+    needs: takes both, and says whether `effect` must have come between them.
+    """
+
+    kinds: tuple[type[Declared], ...]
+    needs: Callable[[Any, Any], bool]
+    effect: type[Declared]
+
+
+def _goes_back(before: Event, after: Event) -> bool:
+    if isinstance(before, ev.LogAppend) and not before.records:  # it only skipped compacted offsets
+        return False
+    appends = ev.LogAppend | ev.RaftAppend | ev.ZkAppend
+    return isinstance(before, appends) and isinstance(after, appends) and after.base_offset <= before.base_offset
+
+
+def _goes_on(before: Event, after: Event) -> bool:
+    return isinstance(before, ev.NodePaused) and after.time_us > before.time_us and after.f != before.f
+
+
+def _has_other_isr(before: ev.LeaderStart | ev.HighWatermark, after: Event) -> bool:
+    if not isinstance(after, ev.HighWatermark) or after.leader_epoch != before.leader_epoch:
+        return False
+    return bool(before.isr and after.isr) and sorted(before.isr or ()) != sorted(after.isr or ())
+
+
+_TRANSITIONS = (
+    Transition((ev.LogAppend, ev.LogOpened), _goes_back, ev.LogTruncate),
+    Transition((ev.RaftAppend, ev.RaftSnapshotLoaded), _goes_back, ev.RaftTruncate),
+    Transition((ev.ZkAppend, ev.ZkSnapshot), _goes_back, ev.ZkTruncate),
+    Transition((ev.LeaderStart, ev.HighWatermark), _has_other_isr, ev.IsrChanged),
+    Transition((ev.LogOpened,), lambda before, after: before.topic_id != after.topic_id, ev.ReplicaStopped),
+    Transition((ev.NodePaused, ev.RaftAppend, ev.ZkAppend, ev.MetadataApplied), _goes_on, ev.NodeResumed),
+    Transition((ev.ControllerClaimed,), lambda before, after: True, ev.ControllerRenounced),
+)
+_OF_ZOOKEEPER = (ev.ZkState, ev.ZkAppend, ev.ZkApply, ev.ZkSession, ev.ZkSessionAttached, ev.ZkAnswered, ev.ZkWatch)
+_OF_ZK_CONTROLLER = (ev.BrokerRegistered, ev.BrokerList, ev.ControlRequest, ev.ControllerReady)
+_OF_RESTARTS = Trace(ev.NodeStarted, (ev.NodeStopped,), lambda start: start.incarnation > 1)
+
+#: What every simulated node records.
+_OF_SERVERS = (
+    Trace(ev.QuietEnd, (ev.NodeStarted, ev.BrokerState, ev.DerivedState)),
+    _OF_RESTARTS,
+    Trace(ev.NodeResumed, (ev.NodePaused,)),
+    Trace(ev.RaftAppend, (ev.RaftState,)),
+    Trace(ev.RaftVoteGranted, (ev.Promise,), lambda vote: vote.candidate != vote.node),
+    Trace(ev.RaftLogStart, (ev.RaftSnapshotCreated,)),
+    Trace(ev.ZkState, (ev.Promise,), lambda server: server.state == "following"),
+    Trace(ev.LeaderStart, (ev.ControllerClaimed, ev.MetadataWrite, ev.MetadataApplied, ev.LogOpened)),
+    Trace(
+        ev.LeaderStart, (ev.RaftAppend, ev.RaftHighWatermark, ev.BrokerRegistration, ev.BrokerChanged), modes=(KRAFT,)
+    ),
+    Trace(ev.LeaderStart, (*_OF_ZOOKEEPER, *_OF_ZK_CONTROLLER), modes=WITH_ZOOKEEPER),
+    Trace(ev.LogAppend, (ev.LeaderStart,)),
+    Trace(ev.LogAppend, (ev.FollowerStart,), lambda append: append.role == "follower"),
+    Trace(ev.ProduceAnswered, (ev.LogAppend, ev.HighWatermark)),
+    Trace(ev.AlterPartition, (ev.IsrProposed,)),
+    Trace(ev.IsrChanged, (ev.AlterPartition,), lambda change: change.why == "answer", (KRAFT,)),
+    Trace(ev.CoordinatorLoaded, (ev.CoordinatorLoading,)),
+    Trace(ev.GroupResponse, (ev.GroupRequest,)),
+    Trace(ev.GroupGeneration, (ev.GroupRequest, ev.CoordinatorLoaded)),
+    Trace(ev.GroupAssignment, (ev.GroupGeneration,)),
+    Trace(ev.GroupResponse, (ev.GroupGeneration,), lambda response: response.subscriptions),
+    Trace(ev.RaftSnapshotLoaded, (ev.RaftSnapshotCreated,), lambda load: load.end_offset),
+    Trace(ev.GroupMemberRemoved, (ev.GroupMemberExpired,), lambda removal: removal.why == "session-timeout"),
+    Trace(ev.MemberEpochSent, (ev.ConsumerGroupChanged,)),
+    Trace(ev.TxnResponse, (ev.TxnRequest,)),
+    Trace(ev.TxnStateWritten, (ev.TxnCoordinatorLoaded,)),
+    Trace(ev.MigrationState, (ev.MigrationWritten,), lambda driver: driver.state == "DUAL_WRITE"),
+    Trace(ev.MigrationWritten, (ev.MigrationClaimed,)),
+    Trace(ev.MigrationClaimed, (ev.MigrationState, ev.MigrationStep, ev.BrokerRegistration)),
+)
+#: What servers record when they serve a client, and what the client records when it is served.
+_OF_CLIENTS = (
+    Trace(ev.Produce, (ev.ProduceAnswered,), lambda produce: produce.acks == ev.ACKS_ALL),
+    Trace(ev.CommitOffsets, (ev.OffsetCommitAccepted,), lambda commit: commit.offsets),
+    Trace(ev.GroupRequest, (ev.GroupHeartbeats,), lambda request: request.api == "heartbeat"),
+    Trace(ev.GroupHeartbeats, (ev.GroupResponse,)),
+    Trace(ev.ConsumerRebalanced, (ev.ConsumerState,)),
+    Trace(ev.ConsumerState, (ev.MemberEpochSent,), lambda one: one.protocol == "consumer" and one.state == "joined"),
+    Trace(ev.InitTransactions, (ev.TxnResponse, ev.TxnStateWritten)),
+    Trace(ev.FinalRead, (ev.StableRead,), lambda read: read.isolation_level == ev.READ_COMMITTED and read.records),
+)
+#: The same for a user's program.
+_OF_PROGRAMS = (
+    Trace(ev.AppProduce, (ev.ProduceAnswered,), lambda produce: produce.acks == ev.ACKS_ALL),
+    Trace(ev.ProduceAnswered, (ev.AppProduce,), lambda answer: not answer.key.startswith("__")),
+    Trace(ev.OffsetCommitAccepted, (ev.AppCommit,)),
+    Trace(ev.AppCommit, (ev.OffsetCommitAccepted,), lambda commit: commit.offsets and not commit.transactional_id),
+    Trace(ev.GroupRequest, (ev.AppJoin,), lambda request: request.api == "join" and request.topics),
+    Trace(ev.OffsetCommitAccepted, (ev.AppAssignment,), lambda commit: commit.member and commit.generation > 0),
+    Trace(ev.DriverRecord, (ev.DriverStart, ev.AppFetch)),
+    Trace(ev.AppFetch, (ev.StableRead,), lambda fetch: fetch.aborted),
+    Trace(ev.AppAssignment, (ev.AppJoin, ev.GroupResponse)),
+    Trace(ev.AppEndTransaction, (ev.AppInitProducer, ev.TxnResponse, ev.TxnStateWritten)),
+)
+
+
+def missing_traces(header: Header, events: ByKind) -> Iterator[str]:
+    """Yield a phrase for each kind of event that the history lacks altogether."""
+    for trace in _traces_of(header):
+        missing = [effect.F for effect in trace.effects if effect.F not in events]
+        if missing and (not trace.modes or header.mode in trace.modes) and (cause := _first(trace, events)):
+            yield f"it has no {missing[0]}, although event {cause.index} ({cause.f}) cannot happen without one"
+    if header.target is not None:
+        return
+    for transition in _TRANSITIONS:
+        if transition.effect.F not in events and (cause := _first_transition(transition, events)):
+            yield f"it has no {transition.effect.F}, although event {cause.index} ({cause.f}) must come after one"
+
+
+def _traces_of(header: Header) -> list[Trace]:
+    if header.target is None:
+        return [*_OF_SERVERS, *(_OF_CLIENTS if header.application is None else _OF_PROGRAMS)]
+    # Only the full workload ends with final offsets, and lasts long enough for the observer's polls.
+    traces = [_OF_RESTARTS, Trace(ev.FinalOffsets, (ev.LeaderSeen,))]
+    if header.voters:
+        traces.append(Trace(ev.FinalOffsets, (ev.RaftState, ev.MetadataApplied), modes=(KRAFT,)))
+    return traces
+
+
+def _first_transition(transition: Transition, events: ByKind) -> Event | None:
+    names = [ev.NodeStarted.F, *(kind.F for kind in transition.kinds)]
+    compared = [event for name in names for event in events.get(name, ())]
+    last: dict[int | None, dict[str | None, Event]] = {}
+    for event in sorted(compared, key=lambda event: event.index):
+        of_process = last.setdefault(event.node, {})
+        if isinstance(event, ev.NodeStarted):
+            of_process.clear()
+        elif event.key in of_process and transition.needs(of_process[event.key], event):
+            return event
+        else:
+            of_process[event.key] = event
+    return None
+
+
+def _first(trace: Trace, events: ByKind) -> Event | None:
+    completed = (event for event in all_of(events, trace.cause) if event.process is None or event.type == OK)
+    return next(filter(trace.when, completed), None)

@@ -1,0 +1,44 @@
+"""`valid_runs/` has a VALID run of each format from before claims. They must never be changed, and must stay VALID.
+
+`kraft` and `zk` have format 1 of specs and histories, `application` that of recordings, and `virtual_time` that of
+`command.json`. The large files are compressed.
+"""
+
+import json
+import lzma
+import shutil
+from pathlib import Path
+
+import pytest
+from command_line import in_process
+
+from fencepost.harness.search.outcome import SeedOutcome
+
+
+@pytest.mark.parametrize("name", ["kraft", "zk", "application", "virtual_time"])
+def test_it_is_still_valid(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    run = shutil.copytree(Path(__file__).with_name("valid_runs") / name, tmp_path / name)
+    for packed in run.glob("*.xz"):
+        packed.with_suffix("").write_bytes(lzma.decompress(packed.read_bytes()))
+    code, out, _ = in_process(monkeypatch, capsys)("check", run, "--json")
+    report = json.loads(out)
+    assert (code, report["gaps"]) == (0, [])
+    held = {claim["kind"] for claim in report["claims"] if claim["status"] == "held"}
+    assert held >= {"single-controller", "acknowledged-records"}
+
+
+def test_a_line_of_a_journal_of_format_1_is_read() -> None:
+    line = {
+        "seed": 3,
+        "verdict": "unknown",
+        "trouble": "the model crashed",
+        "unchecked": [{"rule": "ConsistentRead", "reason": "lost-with-log", "count": 2}],
+        "coverage": {},
+        "away": [{}, []],
+        "states": [],
+    }
+    outcome = SeedOutcome.from_data(line)
+    assert (outcome.seed, outcome.reason) == (3, "the model crashed")
+    assert outcome.claims[0].waived == {"lost-with-log": 2}
