@@ -1,5 +1,6 @@
 """The state that the pytest plugin shares with code that no fixture can reach, such as a state machine."""
 
+from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -8,7 +9,8 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import pytest
 
-    from fencepost.checkers.core.decision import Evidence
+    from fencepost.checkers.core.series import Series
+    from fencepost.harness.property.session import SessionSummary
 
 
 class FencepostWarning(UserWarning):
@@ -20,6 +22,17 @@ class Desirable:
     """A subject that some example of a test should test. If none does, the test gets a warning and does not fail."""
 
     subject: Hashable
+
+
+@dataclass(frozen=True, slots=True)
+class Examples:
+    """What the examples of a Hypothesis test have done for one subject.
+
+    reasons: why some were set aside.
+    """
+
+    series: "Series"
+    reasons: Counter[str]
 
 
 @dataclass(slots=True)
@@ -86,6 +99,7 @@ class PytestContext:
     width: the terminal's columns that a failure message may use; None without a terminal.
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
     notes: those that all runs of these examples have had; None before the first run.
+    summary: what the valid runs of the session have shown; None before the first run.
     item: the running test.
     users: by marker, what has read it during the test, other than a fixture.
     clusters: those that have yet to be checked.
@@ -98,8 +112,9 @@ class PytestContext:
     folder: Path = Path()
     test: str = ""
     width: int | None = None
-    examples: "dict[Hashable, Evidence] | None" = None
+    examples: dict[Hashable, Examples] | None = None
     notes: list[str] | None = None
+    summary: "SessionSummary | None" = None
     item: "pytest.Item | None" = None
     users: dict[str, str] = field(default_factory=dict)
     clusters: list[OpenedCluster] = field(default_factory=list)

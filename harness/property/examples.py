@@ -3,25 +3,41 @@
 Hypothesis begins with the smallest example, which often tests nothing: no fault, or a single write. Such an example
 must not fail a correct system. A test in which every example is like that must fail.
 
-With the pytest plugin, the examples of a test are added up, and the test fails after the last one. Without it, an
-example that tests nothing is rejected, and Hypothesis fails the test if it finds no other.
+With the pytest plugin, the examples of a test are one `Series` for each subject, and the test fails after the last
+example if too many were set aside. Without it, an example that tests nothing is rejected, and Hypothesis fails the test
+if it finds no other.
 """
 
 import warnings
+from collections import Counter
 from collections.abc import Hashable, Sequence
 
-from hypothesis import currently_in_test_context, event, reject
+from hypothesis import currently_in_test_context, event, reject, settings
 
-from fencepost.checkers.core.decision import Evidence
-from fencepost.harness.property.context import Desirable, FencepostWarning, context
+from fencepost.checkers.core.claims import Claim
+from fencepost.checkers.core.decision import UNKNOWN, VALID
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series
+from fencepost.harness.property.context import Desirable, Examples, FencepostWarning, context
+from fencepost.harness.property.session import SessionSummary
 from fencepost.harness.terminal.notes import shared_notes
 from fencepost.histories.escaping import printable
+
+#: If all examples that a test allows have tested nothing, Hypothesis is asked for up to this many more.
+_MORE_EXAMPLES = 10
+
+
+def _examples_of(subject: Hashable) -> Examples | None:
+    """Return the running Hypothesis test's account of a subject; None without such a test or without the plugin."""
+    if context.examples is None or not currently_in_test_context():
+        return None
+    return context.examples.setdefault(subject, Examples(Series(OF_GENERATED_EXAMPLES, has_margin=True), Counter()))
 
 
 def note_tested(subject: Hashable) -> None:
     """Count an example that has tested the subject, such as a system with a model."""
-    if context.examples is not None and currently_in_test_context():
-        context.examples.setdefault(subject, Evidence()).check("examples")
+    if (examples := _examples_of(subject)) is not None:
+        examples.series.add(VALID)
 
 
 def defer(subject: Hashable, reason: str) -> bool:
@@ -32,16 +48,21 @@ def defer(subject: Hashable, reason: str) -> bool:
     if not currently_in_test_context():
         return False
     event(reason)
-    if context.examples is None:
+    if (examples := _examples_of(subject)) is None:
         reject()
     expect(subject, reason)
+    # A rejected example does not count against `max_examples`, so a test with few does not fail by bad luck.
+    most = settings().max_examples
+    if not examples.series.tested and most <= examples.series.runs < most + _MORE_EXAMPLES:
+        reject()
     return True
 
 
 def expect(subject: Hashable, reason: str) -> None:
-    """Make the pytest plugin fail the test with this reason, unless one of its examples tests the subject."""
-    if context.examples is not None and currently_in_test_context():
-        context.examples.setdefault(subject, Evidence()).leave_out(reason)
+    """Make the pytest plugin fail the test with this reason, unless enough of its examples test the subject."""
+    if (examples := _examples_of(subject)) is not None:
+        examples.series.add(UNKNOWN, [Gap(GapKind.IDLE_WORKLOAD, reason)])
+        examples.reasons[reason] += 1
 
 
 def desire(subject: Hashable, is_tested: bool, note: str) -> None:
@@ -50,6 +71,12 @@ def desire(subject: Hashable, is_tested: bool, note: str) -> None:
         note_tested(Desirable(subject))
     else:
         expect(Desirable(subject), note)
+
+
+def note_run(verdict: str, claims: Sequence[Claim]) -> None:
+    """Count a run of a fixture for the summary at the end of the session."""
+    context.summary = context.summary or SessionSummary()
+    context.summary.add(verdict, claims)
 
 
 def warn_of(notes: Sequence[str]) -> None:

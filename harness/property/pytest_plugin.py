@@ -38,9 +38,10 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
         help="Where the runs of failing tests are stored (default: .fencepost).",
     )
     _stop_rewriting(pluginmanager.rewrite_hook)
-    from fencepost.harness.property.plugin import fixtures, hooks
+    from fencepost.harness.property.plugin import fixtures, hooks, summary
 
     pluginmanager.register(hooks, "fencepost-hooks")
+    pluginmanager.register(summary, "fencepost-summary")
     pluginmanager.register(fixtures, "fencepost-fixtures")
     _give_way(pluginmanager, fixtures)
 

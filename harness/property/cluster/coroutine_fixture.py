@@ -26,7 +26,7 @@ from fencepost.harness.property.cluster.failed_runs import is_shown, store_faile
 from fencepost.harness.property.cluster.shared_objects import SharedObjects
 from fencepost.harness.property.cluster.unread_topics import unread_topics
 from fencepost.harness.property.context import context
-from fencepost.harness.property.examples import defer, note_tested, warn_of
+from fencepost.harness.property.examples import defer, note_run, note_tested, warn_of
 from fencepost.harness.property.strategies.applications import application_faults
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -196,6 +196,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
                 [*(one.removeprefix("AssertionError: ") for one in errors), _words(plan, run, time, result, notes)]
             )
         )
+    note_run(result.verdict, result.run.claims)
     warn_of([*notes, *in_python_terms(result.data["application"]["notes"], is_virtual=True)])
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 

@@ -19,7 +19,7 @@ from fencepost.harness.property.cluster.failed_runs import store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults, check_written, read_faults
 from fencepost.harness.property.cluster.marker import read_properties
 from fencepost.harness.property.context import context
-from fencepost.harness.property.examples import defer, desire, note_tested, warn_of
+from fencepost.harness.property.examples import defer, desire, note_run, note_tested, warn_of
 from fencepost.harness.property.strategies.faults import GeneratedFaults
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.property.untraced import untraced
@@ -284,7 +284,9 @@ def _test_name() -> str:
 def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chance: bool = False) -> ClusterRun:
     """Run a spec with Hypothesis' line tracing turned off."""
     with untraced():
-        return ClusterRun(run(spec), test, expects_faults, by_chance)
+        result = run(spec)
+    note_run(result.verdict, result.claims)
+    return ClusterRun(result, test, expects_faults, by_chance)
 
 
 def _short(text: str) -> str:

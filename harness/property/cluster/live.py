@@ -5,7 +5,7 @@ from typing import Self
 from fencepost.harness.application.cluster import live_cluster
 from fencepost.harness.application.results.python_terms import in_python_terms
 from fencepost.harness.property.context import OpenedCluster, context
-from fencepost.harness.property.examples import warn_of
+from fencepost.harness.property.examples import note_run, warn_of
 
 
 class LiveCluster(live_cluster.LiveCluster):
@@ -13,8 +13,14 @@ class LiveCluster(live_cluster.LiveCluster):
 
     def __enter__(self) -> Self:
         super().__enter__()
-        context.watch(OpenedCluster(self._why_failed, is_running=lambda: not self._has_ended))
+        context.watch(OpenedCluster(self._check_at_teardown, is_running=lambda: not self._has_ended))
         return self
+
+    def _check_at_teardown(self) -> str | None:
+        why = self._why_failed()
+        if self.last_result is not None:
+            note_run(self.last_result.verdict, self.last_result.run.claims)
+        return why
 
     def _why_failed(self) -> str | None:
         if not self.has_unchecked_faults:

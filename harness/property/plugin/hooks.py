@@ -10,11 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from fencepost.harness.property.context import Desirable, FencepostWarning, OpenedCluster, context
+from fencepost.harness.property.context import Desirable, Examples, FencepostWarning, OpenedCluster, context
 from fencepost.harness.property.plugin import fixtures, settings
 
 if TYPE_CHECKING:
-    from fencepost.checkers.core.decision import Evidence
     from fencepost.harness.property.cluster.live import LiveCluster
 
 #: A cluster or a run of several tests has failed at this test's teardown.
@@ -38,16 +37,20 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    """Fail a Hypothesis test whose examples all passed, if none of them tested anything. Warn of lesser gaps.
+    """Fail a Hypothesis test whose examples all passed, if too few of them tested anything. Warn of lesser gaps.
 
     Check a run of `cluster`, and a `live_cluster` with faults, if the test has not asked for the verdict.
     """
-    outer, examples = context.examples, dict[Hashable, "Evidence"]()
+    outer, examples = context.examples, dict[Hashable, Examples]()
     context.examples, context.notes = examples, None
     calls = _virtual_cluster_calls(item)
     try:
         with _failing_for_lost_assertions(item):
             yield
+    except Exception as error:
+        if examples and _found_no_example(error):
+            _judge_examples(examples, [], item)
+        raise
     finally:
         context.examples, unread = outer, context.unread.take()
     _refuse_ignored_settings(item)
@@ -212,23 +215,26 @@ def _judge_live_cluster(live: "LiveCluster") -> None:
         warn_of(in_python_terms(notes))
 
 
-def _judge_examples(examples: "dict[Hashable, Evidence]", notes: list[str], item: pytest.Item) -> None:
-    from fencepost.checkers.core.decision import VALID, decide
+def _found_no_example(error: Exception) -> bool:
+    """Whether Hypothesis gave up because each example was set aside. Its own message does not say why they were."""
+    from hypothesis.errors import Unsatisfiable
+
+    return isinstance(error, Unsatisfiable)
+
+
+def _judge_examples(examples: dict[Hashable, Examples], notes: list[str], item: pytest.Item) -> None:
     from fencepost.histories.escaping import printable
     from fencepost.histories.plurals import count
 
-    untested = {subject: one.left_out for subject, one in examples.items() if decide(False, one) != VALID}
-    reasons = [
-        f"  {reason} ({count(number, 'time')})"
-        for subject, counts in untested.items()
-        if not isinstance(subject, Desirable)
-        for reason, number in counts.items()
-    ]
-    if reasons:
-        pytest.fail(
-            "\n".join(["UNKNOWN: no example of this test could have found a violation", *reasons]), pytrace=False
-        )
-    for note in [*notes, *(next(iter(counts)) for counts in untested.values())]:
+    desired = [one for subject, one in examples.items() if isinstance(subject, Desirable)]
+    short = [one for subject, one in examples.items() if one.series.gaps and not isinstance(subject, Desirable)]
+    if short:
+        tested, runs = min((one.series.tested, one.series.runs) for one in short)
+        how_many = f"only {tested} of {count(runs, 'example')}" if tested else "no example"
+        reasons = [f"  {why} ({count(number, 'time')})" for one in short for why, number in one.reasons.items()]
+        heading = f"UNKNOWN: {how_many} of this test could have found a violation"
+        raise pytest.fail.Exception("\n".join([heading, *reasons]), pytrace=False) from None
+    for note in [*notes, *(next(iter(one.reasons)) for one in desired if not one.series.tested)]:
         warnings.warn_explicit(printable(note), FencepostWarning, item.location[0], (item.location[1] or 0) + 1)
 
 
