@@ -44,7 +44,7 @@ class Step(NamedTuple):
 
     @property
     def is_as_shown(self) -> bool:
-        verdict = self.shown.partition("\n")[0].partition(" ")[0]
+        verdict = self.shown.partition("\n")[0].partition(" ")[0].removesuffix(":")
         fits = self.code == _EXIT_CODES[verdict] if verdict in _EXIT_CODES else self.code in _EXIT_CODES.values()
         renewed = with_numbers_of(self.output, self.shown)
         return fits and renewed is not None and (renewed == self.shown or bool(_VARIES.search(self.command)))

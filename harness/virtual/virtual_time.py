@@ -82,7 +82,7 @@ class VirtualTime(Time):
         """Return where the last run first differs from a stored one, or None. Raises InputError."""
         where = difference(run_directory, result, self.observed.lines)
         if where is not None and (file := self.shared_file()):
-            return f"{where}; it uses {file}, so let --setup reset that, or keep it in FENCEPOST_RUN_DIR"
+            return f"{where}; it uses the file {file}, so let --setup reset it, or keep it in FENCEPOST_RUN_DIR"
         return where
 
     def shared_file(self) -> str | None:

@@ -89,7 +89,7 @@ def shrunk_data(one: Reduced | None, original: str | None) -> dict[str, Any] | N
 
 
 def _when(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> str:
-    """Return "at committed 17", or "300 ms after fault 1 began"."""
+    """Return "at the first `committed` event", or "300 ms after the start of fault 1"."""
     trigger = fault.get("at_point")
     if trigger is None:
         return f"at {rounded_duration(fault['at_us'])}"
@@ -98,7 +98,8 @@ def _when(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> st
     if trigger["point"] in (FAULT_BEGAN, FAULT_ENDED):
         return f"{when} the {'start' if trigger['point'] == FAULT_BEGAN else 'end'} of fault {place}"
     since = f" since fault {place}" if place else ""
-    return f"{when} `{trigger['point'].removeprefix(APPLICATION)}` number {trigger['count']}{since}"
+    event, number = f"`{trigger['point'].removeprefix(APPLICATION)}` event", trigger["count"]
+    return f"{when} the first {event}{since}" if number == 1 else f"{when} {event} number {number}{since}"
 
 
 def _print_results(outcomes: Sequence[Outcome], is_table: bool, as_json: bool, verbose: bool) -> str:

@@ -140,7 +140,7 @@ def test_a_run_that_does_not_repeat_says_where_it_differs(fencepost: Command) ->
     )
     where = result_of(fencepost, *SMALL, "--schedule", "lost-ack")["shrunk"]["difference"]
     assert "instance 0 first sent broker 1 a request with 'order 0 x', and then a request with 'order 0 xx'" in where
-    assert "it uses runs, so let --setup reset that" in where
+    assert "it uses the file runs, so let --setup reset it" in where
     err = fencepost("exec", "--virtual-time", "--runs", "1", "--jobs", "2", "--", sys.executable, "app.py", "yes")[2]
     assert "one run at a time, because the application writes to runs" in err
 
