@@ -9,6 +9,7 @@ import click
 
 from docs.generate.markdown import page, table
 from fencepost.harness.cli.entry import GOALS, cli
+from fencepost.harness.cli.help import GroupedCommand
 
 _INTRODUCTION = """\
 `fencepost COMMAND --help` prints the same. [Verdicts and output](verdicts.md) explains what the commands print, and
@@ -47,10 +48,16 @@ def _section(context: click.Context) -> Iterator[str]:
     yield f"{'#' * len(path.split())} {path}"
     yield f"```text\n{path} {' '.join(command.collect_usage_pieces(context))}\n```"
     yield from _paragraphs(command.help)
-    records = filter(None, (one.get_help_record(context) for one in command.params))
-    if options := [f"- `{names}`: {_escaped(text)}" for names, text in records]:
-        yield "\n".join(options)
+    if isinstance(command, GroupedCommand):
+        for title, records in command.sections(context).items():
+            yield f"**{title}**\n\n{_listed(records)}"
+    elif records := list(filter(None, (one.get_help_record(context) for one in command.params))):
+        yield _listed(records)
     yield from _paragraphs(command.epilog)
+
+
+def _listed(records: list[tuple[str, str]]) -> str:
+    return "\n".join(f"- `{names}`: {_escaped(text)}" for names, text in records)
 
 
 def _paragraphs(text: str | None) -> Iterator[str]:

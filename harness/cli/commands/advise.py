@@ -10,6 +10,7 @@ import click
 
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -49,7 +50,13 @@ def _listing(title: str, names: Iterable[str]) -> str:
 _LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
 
 
-@click.command(short_help="Answer whether your cluster can lose data, and what to change.", epilog=_LISTS)
+@click.command(
+    cls=GroupedCommand,
+    first=("cluster-file", "server-properties", "bootstrap-server", "must-survive"),
+    beside={"format": "json"},
+    short_help="Answer whether your cluster can lose data, and what to change.",
+    epilog=_LISTS,
+)
 @Option("--must-survive", _ROWS, "For CI: exit with 1 only if one of these rows loses data.", multiple=True)
 @Option("--must-stay-writable", _ROWS, "For CI: likewise if writes do not resume without a repair.", multiple=True)
 @Option("--assume", _FACTS, "Vouch for facts that the files do not show, or that differ in production.", multiple=True)

@@ -15,6 +15,7 @@ import click
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedule
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -95,6 +96,8 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 
 @click.command(
     name="exec",
+    cls=GroupedCommand,
+    first=("topic", "feed", "pipeline", "schedule", "runs"),
     short_help="Run your application against a failing cluster, and check it.",
     epilog=SCENARIO_LIST,
     context_settings={"allow_interspersed_args": False},
@@ -222,7 +225,12 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
     return application_output.conclude(outcomes, len(schedules) > 1, plan.name, options)
 
 
-@click.command(short_help="Run a cluster for your clients, and type faults into it.", epilog=SCENARIO_LIST)
+@click.command(
+    cls=GroupedCommand,
+    first=("topic", "brokers", "port", "schedule"),
+    short_help="Run a cluster for your clients, and type faults into it.",
+    epilog=SCENARIO_LIST,
+)
 @declared(*CLUSTER)
 def cluster(**options: Any) -> int:
     """Keep a cluster running, show its leaders and ISRs, and take faults as you type them.

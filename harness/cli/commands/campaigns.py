@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -22,7 +23,11 @@ if TYPE_CHECKING:
 _SEEDS = 60
 
 
-@click.command(short_help="Run many seeds in parallel; group failures by rule.")
+@click.command(
+    cls=GroupedCommand,
+    first=("mode", "seeds", "bug", "until-failure"),
+    short_help="Run many seeds in parallel; group failures by rule.",
+)
 @shared.SEEDS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
 @shared.SHRINK.here("With --bug, shrink only the failure that caught it.")

@@ -8,6 +8,7 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     chosen_run,
@@ -24,7 +25,10 @@ from fencepost.histories.foreign.names import NameMapping, mapping_of
 _MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
 
 
-@click.command()
+@click.command(
+    cls=GroupedCommand,
+    first=("model", "models", "initial"),
+)
 @click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
 @shared.STORE_OF_RUN
 @Option("--model", Name("name", completion.contracts, "register"), "Check against this model (see --models).")

@@ -8,6 +8,7 @@ import click
 
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.application import CAMPAIGN, CLUSTER, SCENARIO_LIST, read_cluster, run_plan
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import Option, declared
 from fencepost.harness.cli.values import TIME, IntRange, Text
 from fencepost.harness.text.plain import say
@@ -36,7 +37,12 @@ _OWN = (
 _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(own.name for own in _OWN))]
 
 
-@click.command(short_help="Test a Kafka client library against a failing cluster.", epilog=SCENARIO_LIST)
+@click.command(
+    cls=GroupedCommand,
+    first=("runs", "virtual-time", "client-property"),
+    short_help="Test a Kafka client library against a failing cluster.",
+    epilog=SCENARIO_LIST,
+)
 @click.argument("words", metavar="LIBRARY | -- COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
 @Option("--python", Text("PATH"), "The Python that has LIBRARY. It needs nothing else.", "Fencepost's own")
 @Option("--client-property", Text("NAME=VALUE"), "Give the library's clients this property.", multiple=True)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -53,7 +54,7 @@ def real(context: click.Context) -> None:
         click.echo(context.get_help())
 
 
-@real.command(short_help="Test a ZooKeeper ensemble.")
+@real.command(cls=GroupedCommand, first=("duration", "faults"), short_help="Test a ZooKeeper ensemble.")
 @Option("--nodes --zookeepers nodes", IntRange(1, 3), "Number of servers, 1 to 7.", default=3)
 @shared.CLIENTS.here(default=5)
 @Option("--zookeeper-version", Text("VERSION"), "The release, from Maven Central.", "3.9.4")

@@ -8,6 +8,7 @@ import click
 
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.real import COMMANDS, REAL_RUN, require_packages, run_and_report, stored_setup
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -42,7 +43,12 @@ _MANAGED = (
 )
 
 
-@click.command(short_help="Test a Kafka cluster.")
+@click.command(
+    cls=GroupedCommand,
+    first=("kafka-version", "combined", "duration", "faults"),
+    beside={"resume": "pause"},
+    short_help="Test a Kafka cluster.",
+)
 @declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
 @Option("--rate", IntRange(0, 100), "Writes and reads per second, beside the random operations.", default=100)
 @declared(*shared.CLIENT_SETTINGS)

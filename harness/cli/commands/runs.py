@@ -10,6 +10,7 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     chosen_run,
@@ -32,7 +33,11 @@ _RUN_APPLICATION = Option(
 )
 
 
-@click.command(short_help="Simulate one cluster under one schedule of faults.")
+@click.command(
+    cls=GroupedCommand,
+    first=("mode", "seed", "schedule", "bug"),
+    short_help="Simulate one cluster under one schedule of faults.",
+)
 @declared(shared.SEED, *shared.SIMULATED_RUN)
 def run(seed: int | None, **options: Any) -> int:
     """Simulate one cluster under one schedule of faults, and check the history. The same seed gives the same run."""
