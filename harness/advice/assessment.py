@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from fencepost.harness.advice.changes import Change
+from fencepost.harness.advice.changes import BROKERS, FACTORS, Change, changed
 from fencepost.harness.advice.deployment import Deployment
 from fencepost.harness.advice.improvements import Improvement, Search
 from fencepost.harness.advice.layout import layout_of
@@ -62,7 +62,7 @@ class Plan:
 class Assessment:
     """The result for one group of topics. settings_for: row -> the result of `Search.settings_for`.
 
-    improvements: for the subject with all its replicas in sync.
+    improvements: for the subject with all its replicas in sync, and with those that its obstacles ask for.
     """
 
     subject: Subject
@@ -163,10 +163,12 @@ def advise(
             search = Search(simulator, group.subject, release, listed, group.table)
             of_machines = simulator.table(group.subject, _machine_cases(group, known.deployment), "simulating failures")
             group.table = with_obstacles(with_facts(group.table, known.deployment, of_machines), group.obstacles)
-            if any(one.voids for one in group.obstacles):
+            if any(one.voids and not one.changes for one in group.obstacles):
                 continue
-            repaired = group.subject.repaired
-            group.improvements = (_search(simulator, repaired, release) if repaired else search).improvements()
+            start = _without_obstacles(group)
+            group.improvements = (
+                search if start is group.subject else _search(simulator, start, release)
+            ).improvements()
             group.settings_for = {
                 name: search.settings_for(name)
                 for name in unexplained
@@ -190,6 +192,12 @@ def _strict(subject: Subject) -> Subject:
         spec=replace(subject.spec, excuses=False, faults=None),
         repaired=subject.repaired and _strict(subject.repaired),
     )
+
+
+def _without_obstacles(group: Assessment) -> Subject:
+    """The subject on which improvements are tried: in sync, and with the replicas that its obstacles ask for."""
+    changes = [change for one in group.obstacles for change in one.changes if change.name in (BROKERS, *FACTORS)]
+    return changed(group.subject.repaired or group.subject, changes)
 
 
 def _search(simulator: Simulator, subject: Subject, release: Release) -> Search:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
+from math import ceil
 from typing import TypeVar
 
 from fencepost.harness.advice.releases import DEFAULT_RETENTION_MINUTES, RETENTION, Release
@@ -20,9 +21,11 @@ from fencepost.model.configuration.cluster.precedence import (
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 
 FLUSH = "log.flush.interval.messages"
-_PRODUCER_SETTINGS = ("acks", "enable.idempotence")
+PRODUCER_SETTINGS = ("acks", "enable.idempotence")
 #: Names of the changes that are not settings.
 BROKERS, CONTROLLERS, ZOOKEEPERS, PLACEMENT = "brokers", "controllers", "ZooKeeper servers", "placement"
+#: The settings that give new topics their replicas.
+FACTORS = (REPLICATION, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION)
 #: With three replicas and a minimum of two, one broker can fail while writes continue.
 _THREE = 3
 
@@ -58,9 +61,16 @@ class Change:
         """Whether it is a line of a properties file."""
         return self.name not in (BROKERS, CONTROLLERS, ZOOKEEPERS, PLACEMENT)
 
+    @property
+    def brokers_needed(self) -> int:
+        """How many brokers it takes for the change to do no harm. One must be able to stop above a minimum."""
+        if self.name in (MIN_ISR, TRANSACTIONS_MIN_ISR) and int(self.value) > int(self.before):
+            return int(self.value) + 1
+        return int(self.value) if self.name in FACTORS else 0
+
 
 def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, ...]]:
-    """Return the changes to safer values, cheapest first. The changes in one tuple only make sense together."""
+    """Return the safer values that the platform allows, cheapest first. Those in one tuple only help together."""
     if subject.is_transaction_log:
         return _of_transaction_log(subject)
     spec, config = subject.spec, config_of(subject.spec)
@@ -70,15 +80,16 @@ def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, .
     quorum, members = (ZOOKEEPERS, shape.zookeepers) if spec.mode != "kraft" else (CONTROLLERS, shape.controllers)
     flushes = {subject.setting(FLUSH, "flush.messages"), config.properties[FLUSH]} - {"1"}
     numbers = ((OFFSETS_REPLICATION, kafka.offsets_topic_replication_factor), (REPLICATION, subject.replicas))
+    may_duplicate = not producer.enable_idempotence and producer.retries > 0
     larger = (
-        Change(BROKERS, str(_THREE), str(shape.brokers)),
+        more_brokers(subject, _THREE),
         *(Change(name, str(_THREE), str(now)) for name, now in numbers if now < _THREE),
-        *[Change(MIN_ISR, "2", str(minimum))] * (minimum < 2),
+        *([Change(MIN_ISR, "2", str(minimum))] if minimum < 2 else []),
     )
     retention = spec.properties.get(RETENTION, str(DEFAULT_RETENTION_MINUTES))
     candidates: list[tuple[bool, tuple[Change, ...]]] = [
         (producer.acks != "all", (Change("acks", "all", producer.acks),)),
-        (not producer.enable_idempotence and producer.retries > 0, (Change("enable.idempotence", "true", "false"),)),
+        (may_duplicate and release.version >= (0, 11), (Change("enable.idempotence", "true", "false"),)),
         (subject.is_unclean or kafka.unclean_leader_election_enable, (Change(UNCLEAN, "false", "true"),)),
         (int(retention) <= PAUSE_MINUTES, (Change(RETENTION, str(DEFAULT_RETENTION_MINUTES), retention),)),
         (bool(subject.racks or subject.offsets_racks), (Change(PLACEMENT, "over all racks", "uneven"),)),
@@ -89,7 +100,18 @@ def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, .
         (release.can_have_elr and not kafka.eligible_leader_replicas_enable, (Change(ELR, "true", "false"),)),
         (bool(flushes), (Change(FLUSH, "1", min(flushes, default="")),)),
     ]
-    return [changes for applies, changes in candidates if applies]
+    return [changes for applies, changes in candidates if applies and _is_allowed(changes[0], subject)]
+
+
+def _is_allowed(change: Change, subject: Subject) -> bool:
+    """A topic's own value can be changed even where that of the brokers cannot."""
+    return change.name not in subject.limits.fixed or subject.spec.topic_config.get(change.name) == change.before
+
+
+def more_brokers(subject: Subject, wanted: int) -> Change:
+    """The change to the fewest brokers that the platform allows, and at least so many."""
+    step = subject.limits.zones or 1
+    return Change(BROKERS, str(ceil(wanted / step) * step), str(subject.spec.shape.brokers))
 
 
 def _of_transaction_log(subject: Subject) -> list[tuple[Change, ...]]:
@@ -114,7 +136,7 @@ def changed(subject: Subject, changes: Iterable[Change]) -> Subject:
             subject = replace(subject, spec=replace(spec, properties={**spec.properties, REPLICATION: change.value}))
         elif name == TRANSACTIONS_MIN_ISR:
             subject = replace(subject, spec=replace(spec, topic_config={**spec.topic_config, MIN_ISR: change.value}))
-        elif name in _PRODUCER_SETTINGS:
+        elif name in PRODUCER_SETTINGS:
             subject = replace(
                 subject, spec=replace(spec, producer_properties={**spec.producer_properties, name: change.value})
             )
@@ -139,14 +161,19 @@ def _stricter(subject: Subject, change: Change) -> str:
 
 
 def _with_nodes(subject: Subject, name: str, number: int) -> Subject:
-    """Add nodes. New brokers get their own racks if the cluster has racks. A combined cluster gets combined nodes."""
+    """Add nodes. New brokers get new racks, unless the zones are fixed. A combined cluster gets combined nodes."""
     shape = subject.spec.shape
     if name == ZOOKEEPERS:
         shape = replace(shape, zookeepers=number, zookeeper_racks=())
     elif name == CONTROLLERS:
         shape = replace(shape, controllers=number, own_controller_ids=(), controller_racks=())
     if number > shape.brokers and (name == BROKERS or (name == CONTROLLERS and shape.combined)):
-        added = [f"new rack {place}" for place in range(shape.brokers, number) if shape.racks]
+        zones = subject.limits.zones
+        added = [
+            shape.racks[place % zones] if zones else f"new rack {place}"
+            for place in range(shape.brokers, number)
+            if shape.racks
+        ]
         shape = replace(shape, brokers=number, own_broker_ids=(), own_controller_ids=(), racks=(*shape.racks, *added))
     return replace(subject, spec=replace(subject.spec, shape=shape))
 

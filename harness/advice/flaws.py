@@ -265,6 +265,6 @@ def removed_replica_warning(release: Release, subjects: Sequence[Subject]) -> st
     if not release.can_have_elr or all(state.assigned >= state.minimum for state in states):
         return None
     return (
-        "a reassignment that ends with fewer replicas than min.insync.replicas can lose the partition "
-        "(ELR-REMOVED-REPLICA); lower that minimum first"
+        "never move a partition that will have fewer replicas than min.insync.replicas; "
+        "it can lose all its records (flaw ELR-REMOVED-REPLICA)"
     )

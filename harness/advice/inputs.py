@@ -1,5 +1,7 @@
 """Decide from the user's files what is assessed: the groups of topics, the internal topics and the circumstances."""
 
+from dataclasses import replace
+
 from fencepost.harness.advice.deployment import Deployment
 from fencepost.harness.advice.obstacles import Circumstances
 from fencepost.harness.advice.releases import Release
@@ -7,6 +9,7 @@ from fencepost.harness.advice.subjects import NEW_TOPIC, Subject, subjects, tran
 from fencepost.harness.cluster_files.description import Description, values_of
 from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.cluster_files.placement import WeakPartitions
+from fencepost.harness.cluster_files.slots import Limits
 from fencepost.harness.cluster_files.topics import INTERNAL_TOPICS, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -37,7 +40,11 @@ def subjects_of(
     # The topic exists only once a client has asked for a transaction.
     if _have_transactions(spec, clients) or (transactions is not None and not spec.producer_properties):
         found += transaction_log(spec, transactions, weak, offsets)
-    return found
+    return [_limited(subject, description.limits) for subject in found]
+
+
+def _limited(subject: Subject, limits: Limits) -> Subject:
+    return replace(subject, limits=limits, repaired=subject.repaired and _limited(subject.repaired, limits))
 
 
 def _have_transactions(spec: RunSpec, clients: list[GivenProperties]) -> bool:

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from functools import reduce
 
 from fencepost.checkers.core.decision import Evidence
+from fencepost.harness.advice.changes import Change, more_brokers
 from fencepost.harness.advice.deployment import Deployment
 from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US, FailureOutcome
 from fencepost.harness.advice.rows import LOSING_DISKS, ONE_NODE, RANDOM, ROWS
@@ -51,6 +52,7 @@ class Obstacle:
 
     gap: why `rows` cannot pass. voids: their simulated losses mean nothing either.
     writes_us, groups_us: the downtime in every row, if the service does not work even without a failure.
+    changes: the values that remove it, if it has any. `text` is then only the reason for them.
     """
 
     text: str
@@ -60,6 +62,13 @@ class Obstacle:
     voids: bool = False
     writes_us: int | None = None
     groups_us: int | None = None
+    changes: tuple[Change, ...] = ()
+
+    @property
+    def sentence(self) -> str:
+        """The text, after its changes if it has any."""
+        values = [f"{change.name}={change.value}" for change in self.changes]
+        return f"Set {joined(values)}: {self.text}" if values else self.text
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,10 +154,11 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
         )
     elif waits and state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
         yield Obstacle(
-            f"Raise {replicas} or lower {minimum}: {names} has {count(state.assigned, 'replica')} and a minimum of "
+            f"{names} has {count(state.assigned, 'replica')} and a minimum of "
             f"{state.minimum}, which gives NOT_ENOUGH_REPLICAS before 3.7",
             f"Kafka refuses every {what}, without any failure",
             f"every write to {names} is refused",
+            changes=_more_replicas(subject, factor, state, state.minimum + 1),
             voids=True,
             writes_us=PERMANENT_US,
         )
@@ -177,8 +187,9 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
         and (state.assigned > 1 or subject.is_transaction_log)
     ):
         yield Obstacle(
-            f"{_for_availability(factor, minimum, state)}: with {count(state.assigned, 'replica')} and a minimum of "
-            f"{state.minimum}, {names} takes no writes until a stopped broker is back"
+            f"with {count(state.assigned, 'replica')} and a minimum of "
+            f"{state.minimum}, {names} takes no writes until a stopped broker is back",
+            changes=_for_availability(subject, factor, minimum, state),
         )
 
 
@@ -186,10 +197,16 @@ def _stops(table: Table, name: str) -> bool:
     return name in table and (table[name].writes_us or 0) >= UNTIL_REPAIRED_US
 
 
-def _for_availability(factor: str, minimum: str, state: Replicas) -> str:
-    if state.assigned > 2:
-        return f"Set {minimum}={state.assigned - 1}"
-    return f"Set {factor}=3" + f" and {minimum}=2" * (state.minimum > 2)
+def _for_availability(subject: Subject, factor: str, minimum: str, state: Replicas) -> tuple[Change, ...]:
+    """The changes after which one replica can stop."""
+    replicas = max(state.assigned, 3)
+    lower = (Change(minimum, str(replicas - 1), str(state.minimum)),) if state.minimum >= replicas else ()
+    return (*_more_replicas(subject, factor, state, replicas), *lower)
+
+
+def _more_replicas(subject: Subject, factor: str, state: Replicas, replicas: int) -> tuple[Change, ...]:
+    brokers = (more_brokers(subject, replicas),) if subject.spec.shape.brokers < replicas else ()
+    return (*brokers, Change(factor, str(replicas), str(state.assigned))) if state.assigned < replicas else ()
 
 
 def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iterator[Obstacle]:
@@ -202,11 +219,12 @@ def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iter
         )
     elif state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
         yield Obstacle(
-            f"Set {OFFSETS_REPLICATION}={state.minimum + 1}: {OFFSETS_TOPIC} has {count(state.assigned, 'replica')} "
+            f"{OFFSETS_TOPIC} has {count(state.assigned, 'replica')} "
             f"and a minimum of {state.minimum}, so before 3.7 every commit is refused",
             no_group,
             "every commit of an offset is refused",
             groups_us=PERMANENT_US,
+            changes=_more_replicas(subject, OFFSETS_REPLICATION, state, state.minimum + 1),
         )
     elif state.is_degraded:
         is_refused = not state.has_leader or state.in_sync < min(state.minimum, state.assigned)
@@ -220,8 +238,8 @@ def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iter
         )
     elif state.minimum >= state.assigned > 1:
         yield Obstacle(
-            f"{_for_availability(OFFSETS_REPLICATION, MIN_ISR, state)}: with {state.assigned} replicas of "
-            f"{OFFSETS_TOPIC}, groups cannot commit until a stopped broker is back"
+            f"with {state.assigned} replicas of {OFFSETS_TOPIC}, groups cannot commit until a stopped broker is back",
+            changes=_for_availability(subject, OFFSETS_REPLICATION, MIN_ISR, state),
         )
 
 

@@ -110,11 +110,10 @@ def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = 
             page.add(_ACTIONS, page.wrapped(f"optional: {text}.", "  "), _LAST_LINES)
     notes = [text for text in around.notes if not page.add(_END, page.wrapped(text, "note: ", 3), _LAST_LINES)]
     unshown += [count(len(notes), "more note")] if notes else []
-    is_explained = advice.plan.gated or advice.verdict != INVALID or summary.still_lost or unshown
-    page.add(
-        _END,
-        page.wrapped(f"--verbose has {joined([*unshown, 'the details'])}.{'' if is_explained else _WITHOUT_GATES}"),
-    )
+    hint = " --patch has a diff." if summary.has_patch else ""
+    if advice.verdict == INVALID and not (advice.plan.gated or summary.still_lost or unshown or hint):
+        hint = _WITHOUT_GATES
+    page.add(_END, page.wrapped(f"--verbose has {joined([*unshown, 'the details'])}.{hint}", most=1))
     return page.lines()
 
 

@@ -5,10 +5,11 @@ A partition is assessed as it is: only the replicas that are in sync count.
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from fencepost.harness.cluster_files.placement import WeakPartitions
+from fencepost.harness.cluster_files.slots import Limits
 from fencepost.harness.cluster_files.topics import TRANSACTIONS_TOPIC, Topic, with_topic
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -47,6 +48,7 @@ class Subject:
     state, offsets_state: of the topics' partitions, and of the weakest one of __consumer_offsets.
     unmodelled: the settings of these topics, or of __consumer_offsets, that the model does not have.
     repaired: the subject with all replicas in sync, if some are not.
+    limits: what its platform prescribes.
     has_new_topics: it also stands for the topics that get the brokers' defaults.
     """
 
@@ -59,6 +61,7 @@ class Subject:
     unmodelled: tuple[str, ...] = ()
     repaired: "Subject | None" = None
     has_new_topics: bool = True
+    limits: Limits = field(default_factory=Limits)
 
     @property
     def replicas(self) -> int:

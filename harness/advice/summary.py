@@ -4,18 +4,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
-from fencepost.harness.advice.assessment import Advice, Assessment
-from fencepost.harness.advice.changes import FLUSH
+from fencepost.harness.advice.assessment import Advice
 from fencepost.harness.advice.fact_words import WORDING, fault_lines, faults, question_lines
 from fencepost.harness.advice.flaws import removed_replica_warning
-from fencepost.harness.advice.improvements import Improvement
-from fencepost.harness.advice.obstacles import some
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US
+from fencepost.harness.advice.remedies import Remedies
 from fencepost.harness.advice.rows import EXPIRY, MAINTENANCE, ONE_FAILURE
-from fencepost.harness.advice.words import change_words, gains, when
+from fencepost.harness.advice.words import when
 from fencepost.harness.cluster_files.facts import FactName
-from fencepost.harness.text.words import joined
-from fencepost.model.configuration.cluster.precedence import ELR
 
 #: The levels of risk, worst first. JSON has them as `risk`.
 BROKEN, ONE, LAGGING, DURING_MAINTENANCE, NOT_ASSESSED, RARE, NONE = (
@@ -55,37 +51,35 @@ class Summary:
     still_lost: str = ""
     #: What the reader must know before making the changes.
     warnings: tuple[str, ...] = ()
+    #: Those of `needed` that propose no value.
+    besides_settings: tuple[str, ...] = ()
+    #: Whether --patch would print a diff.
+    has_patch: bool = False
 
 
-def summary_of(advice: Advice, without_effect: Sequence[str]) -> Summary:
+def summary_of(advice: Advice, without_effect: Sequence[str], remedies: Remedies) -> Summary:
     """without_effect: remarks on settings that have no effect."""
-    found = [one for group in advice.groups for one in group.obstacles]
-    needed = [
+    found = [one for group in advice.groups for one in group.obstacles if not one.changes]
+    first = [
         *fault_lines(advice.deployment),
         *without_effect,
-        *(one.text for one in found if one.headline),
-        *(one.text for one in found if not one.headline),
+        *(one.text for one in sorted(found, key=lambda one: one.headline is None)),
     ]
-    changes: dict[str, Improvement] = {}
-    for group in advice.groups if not advice.interrupted else ():
-        for improvement in group.improvements:
-            if not all(any(f"{one.name}={one.value}" in text for text in needed) for one in improvement.changes):
-                changes.setdefault(_change(improvement, group), improvement)
-    sentences = {f"{words}: {_effect(one)}": _is_needed(one, advice) for words, one in changes.items()}
-    needed += [text for text, is_needed in sentences.items() if is_needed]
-    needed += question_lines(advice.deployment)
-    optional = [text for text, is_needed in sentences.items() if not is_needed]
+    questions = question_lines(advice.deployment)
+    needed = [*first, *remedies.needed, *questions]
     risk = _risk(advice)
     verdict, headline = _headline(advice, risk, bool(needed))
-    warning = removed_replica_warning(advice.release, [group.subject for group in advice.groups])
+    warnings = (remedies.warning, removed_replica_warning(advice.release, [group.subject for group in advice.groups]))
     return Summary(
         risk=risk,
         verdict=verdict,
         headline=headline,
         needed=tuple(dict.fromkeys(needed)),
-        optional=tuple(optional),
+        optional=tuple(remedies.optional),
         still_lost="" if verdict == INVALID else _still_lost(advice),
-        warnings=(warning,) if warning else (),
+        warnings=tuple(filter(None, warnings)),
+        besides_settings=tuple(dict.fromkeys((*first, *questions))),
+        has_patch=bool(remedies.patch.splices),
     )
 
 
@@ -94,27 +88,6 @@ def _still_lost(advice: Advice) -> str:
     if advice.plan.gated or not losing:
         return ""
     return f"The exit code is 1 without that gate, because data is still lost {when(losing)}"
-
-
-def _is_needed(improvement: Improvement, advice: Advice) -> bool:
-    """An fsync for each write and eligible leader replicas are a choice, if they only help in rare combinations."""
-    helped = {*improvement.saves, *improvement.softens}
-    return any(change.name not in (ELR, FLUSH) for change in improvement.changes) or bool(
-        helped & {*ONE_FAILURE, *MAINTENANCE, *advice.plan.must_survive}
-    )
-
-
-def _change(improvement: Improvement, group: Assessment) -> str:
-    words = joined(change_words(change, group.subject.repaired or group.subject) for change in improvement.changes)
-    return f"{'Set' if '=' in words.partition(' ')[0] else 'Use'} {words}"
-
-
-def _effect(improvement: Improvement) -> str:
-    what, rows = gains(improvement)[0]
-    helps = f"{what} {when(rows)}"
-    if improvement.stops_writes:
-        return f"{helps}; but writes stop in {some(improvement.stops_writes)}"
-    return f"{helps}; each write waits for an fsync" if improvement.changes[-1].name == FLUSH else helps
 
 
 def _risk(advice: Advice) -> str:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessment import Advice, Assessment
-from fencepost.harness.advice.changes import PLACEMENT, PRICES, Change
+from fencepost.harness.advice.changes import CONTROLLERS, PLACEMENT, PRICES, Change
 from fencepost.harness.advice.deployment import Deployment
 from fencepost.harness.advice.fact_words import WORDING, assumed_line, faults
 from fencepost.harness.advice.flaws import exposures
@@ -125,6 +125,8 @@ def change_words(change: Change, subject: Subject) -> str:
     if change.name == ELR:
         return "eligible leader replicas (feature eligible.leader.replicas.version=1)"
     before = "never" if change.before == str(NEVER) else change.before
+    if change.name == CONTROLLERS and not config_of(subject.spec).kafka.quorum_dynamic:
+        return f"a new cluster with {change.value} controllers (is {before}; a static quorum cannot grow)"
     if not change.is_setting:
         return f"{change.value} {change.name} (is {before})"
     own = [

@@ -34,6 +34,7 @@ from fencepost.harness.cluster_files.helm import read_helm
 from fencepost.harness.cluster_files.msk import read_msk
 from fencepost.harness.cluster_files.positions import file_of
 from fencepost.harness.cluster_files.running import broker_properties, reported_topic_settings
+from fencepost.harness.cluster_files.slots import NodeGroup, Slot, lines_slot
 from fencepost.harness.cluster_files.stateful_sets import has_kafka, read_stateful_sets
 from fencepost.harness.cluster_files.storage import note_host_storage
 from fencepost.harness.cluster_files.strimzi import read_strimzi
@@ -181,14 +182,27 @@ def _declared(by_form: dict[Form, list[File]]) -> Description:
                 for file in by_form[Form.SERVER]
             ],
         )
+        _add_groups(description, [lines_slot(file.properties) for file in by_form[Form.SERVER]])
     elif environments:
         description = Description(
             [_container(*one) for one in environments], has_node_files=True, platform=Platform.ENVIRONMENT
         )
+        _add_groups(description, [_variables_slot(variables) for _, variables in environments])
     else:
         description = Description()
     description.topics += [topic for one in operated.values() for topic in one.topics]
     return description
+
+
+def _add_groups(description: Description, slots: Sequence[Slot | None]) -> None:
+    """Each node has its own file."""
+    for (source, properties), slot in zip(description.nodes, slots, strict=True):
+        description.groups.append(NodeGroup(source, properties, slot, "broker" in roles_of(properties)))
+
+
+def _variables_slot(variables: Sequence[Property]) -> Slot | None:
+    is_bitnamis = any(item.name.startswith("KAFKA_CFG_") for item in variables)
+    return lines_slot(variables, "KAFKA_CFG_" if is_bitnamis else "KAFKA_")
 
 
 def _terraform(files: Sequence[File]) -> Description:

@@ -16,6 +16,7 @@ from fencepost.harness.cluster_files.containers import (
     hosts_of,
     is_node,
     is_zookeeper,
+    node_group,
     node_properties,
     note_storage,
     oldest_release,
@@ -77,6 +78,7 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
                 "same node.id; give each node its own service"
             )
         note_storage(service, properties, bool(_mounted_file(service)), description)
+        description.groups.append(node_group(service, properties, _mounted_file(service)))
         description.sites.append(service.site_of_node(properties))
         if service.replicas > 1:
             properties = [item for item in properties if item.name != "broker.id"]

@@ -18,6 +18,7 @@ from fencepost.harness.cluster_files.images import image_of
 from fencepost.harness.cluster_files.interpolation import UNSET, interpolated
 from fencepost.harness.cluster_files.machines import Disk, Site
 from fencepost.harness.cluster_files.scheduling import in_swarm
+from fencepost.harness.cluster_files.slots import Syntax, yaml_slot
 from fencepost.harness.cluster_files.storage import TMPFS, place_on_host
 from fencepost.harness.cluster_files.yaml_tree import (
     Text,
@@ -166,6 +167,7 @@ def _service(name: Text, service: Any, values: Mapping[str, str], volumes: dict[
         replicas=replicas,
         site=Site(str(name), name.origin, replicas),
         keeps_host_name="hostname" in service or at(service, "network_mode") == "host",
+        slot=yaml_slot(service, ("environment",), Syntax.MAP),
         mounts=_mounts(service, values),
         missing_files=missing,
         has_profile=bool(list_at(service, "profiles")),

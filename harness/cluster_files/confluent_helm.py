@@ -16,6 +16,7 @@ from fencepost.harness.cluster_files.images import image_of
 from fencepost.harness.cluster_files.kubernetes import origin_at
 from fencepost.harness.cluster_files.machines import Disk, Site
 from fencepost.harness.cluster_files.scheduling import in_kubernetes
+from fencepost.harness.cluster_files.slots import NodeGroup, Syntax, stated, yaml_slot
 from fencepost.harness.cluster_files.storage import chart_storage, moved_folders
 from fencepost.harness.cluster_files.yaml_tree import at, count_at, flag_at, mapping_at, overlaid, text_at
 from fencepost.model.configuration.checked import NoEffect
@@ -77,6 +78,8 @@ def read_confluent_helm(documents: Sequence[Any], source: str) -> Description:
     )
     brokers = count_at(kafka, "brokers", low=1) or _DEFAULT_NODES
     _add_site(Site(_KAFKA, origin_at(kafka, source), brokers, is_broker=True), kafka, description)
+    slot = yaml_slot(kafka, (_OVERRIDES,), Syntax.MAP)
+    description.groups.append(NodeGroup(origin_at(kafka, source), settings, slot, size=stated(kafka, "brokers")))
     description.nodes = counted_nodes(source, [(number, "", settings) for number in range(brokers)], connect)
     description.notes += [
         NoEffect(f"{key.origin}: this chart ignores {key} here; use {_KAFKA}.brokers and {_KAFKA}.{_OVERRIDES}")

@@ -26,6 +26,7 @@ from fencepost.harness.cluster_files.images import CONFLUENT, image_of
 from fencepost.harness.cluster_files.kubernetes import kind_of, name_of, origin_of, resources
 from fencepost.harness.cluster_files.machines import Disk, Site
 from fencepost.harness.cluster_files.scheduling import in_kubernetes, labels_at, one_per_machine
+from fencepost.harness.cluster_files.slots import NodeGroup, Syntax, stated, yaml_slot
 from fencepost.harness.cluster_files.storage import moved_folders
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.harness.cluster_files.yaml_tree import Text, at, count_at, flag_at, list_at, mapping_at, text_at
@@ -140,6 +141,10 @@ def _add_site(resource: Any, settings: Sequence[Property], description: Descript
         disk=Disk.CLAIMED,
         remedy="set oneReplicaPerNode: true",
     )
+    if kind != "zookeeper":
+        slot = yaml_slot(resource["spec"], ("configOverrides", "server"), Syntax.LIST)
+        size = stated(resource["spec"], "replicas") if site.is_broker else None
+        description.groups.append(NodeGroup(site.origin, settings, slot, site.is_broker, size))
     if flag_at(resource, "spec", "oneReplicaPerNode"):
         site = one_per_machine(site, resource["spec"]["oneReplicaPerNode"].origin)
     description.sites.append(in_kubernetes(site, pod, text_at(resource, "metadata", "namespace")))
@@ -174,10 +179,12 @@ def _read_racks(kafka: Any, settings: Sequence[Property], description: Descripti
 
 
 def _topic(resource: Any) -> Topic:
+    settings = yaml_properties(mapping_at(resource, "spec", "configs"))
     return Topic(
         str(text_at(resource, "spec", "name") or name_of(resource)),
         count_at(resource, "spec", "partitionCount", low=1, high=MOST_PARTITIONS),
         count_at(resource, "spec", "replicas", low=1),
-        topic_settings(yaml_properties(mapping_at(resource, "spec", "configs"))),
+        topic_settings(settings),
         origin=origin_of(resource),
+        stated_settings=settings,
     )

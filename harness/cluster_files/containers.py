@@ -28,6 +28,7 @@ from fencepost.harness.cluster_files.images import APACHE, CONFLUENT, Image
 from fencepost.harness.cluster_files.interpolation import UNSET
 from fencepost.harness.cluster_files.machines import Site
 from fencepost.harness.cluster_files.positions import file_of
+from fencepost.harness.cluster_files.slots import NodeGroup, Slot, lines_slot
 from fencepost.harness.cluster_files.storage import (
     COMPUTED,
     DIRECTORY_SETTINGS,
@@ -72,6 +73,7 @@ class Service:
 
     site: where its replicas run, without their roles.
     keeps_host_name: a container that replaces it has the same host name.
+    slot: where it takes a new variable.
     Only Compose has the rest. mounts: path in the container -> path on the host.
     missing_files: (where it is named, its path) of each env_file that is not there.
     """
@@ -85,6 +87,7 @@ class Service:
     replicas: int
     site: Site
     keeps_host_name: bool
+    slot: Slot | None
     mounts: dict[str, Path] = field(default_factory=dict)
     missing_files: list[tuple[str, Path]] = field(default_factory=list)
     has_profile: bool = False
@@ -166,8 +169,7 @@ def node_properties(
     """
     maker = maker_of(service)
     variables = kafka_properties(service.variables, maker)
-    is_bypassed = service.image.maker in (APACHE, CONFLUENT) and not _APPLIES_VARIABLES.search(service.command)
-    if "kafka-server-start" in service.command and (file or overrides or not variables or is_bypassed):
+    if _ignores_variables(service, has_other_settings=bool(file or overrides)):
         if not file and not overrides:
             raise PropertyError(
                 f"{service.origin}: {service.name} starts Kafka with a file inside its image"
@@ -189,6 +191,21 @@ def node_properties(
         if names & {"process.roles", "zookeeper.connect"}
         else (_without_identity(service, properties, has_zookeeper, notes))
     )
+
+
+def _ignores_variables(service: Service, has_other_settings: bool) -> bool:
+    is_bypassed = service.image.maker in (APACHE, CONFLUENT) and not _APPLIES_VARIABLES.search(service.command)
+    has_variables = bool(kafka_properties(service.variables, maker_of(service)))
+    return "kafka-server-start" in service.command and (has_other_settings or not has_variables or is_bypassed)
+
+
+def node_group(service: Service, properties: list[Property], file: list[Property]) -> NodeGroup:
+    """Where the container takes a new setting. The first variable would switch off the defaults of some images."""
+    maker, slot = maker_of(service), lines_slot(file)
+    reads_variables = any(item in properties for item in kafka_properties(service.variables, maker))
+    if slot is None and service.slot is not None and reads_variables:
+        slot = replace(service.slot, prefix="KAFKA_CFG_" if maker == BITNAMI else "KAFKA_")
+    return NodeGroup(service.origin, properties, slot, "broker" in roles_of(properties))
 
 
 def _own_quorum(properties: list[Property], service: Service) -> Property:

@@ -8,6 +8,7 @@ from typing import Any
 
 from fencepost.harness.cluster_files.facts import Fact, FactName, Source, merged_facts, without_source
 from fencepost.harness.cluster_files.machines import Site
+from fencepost.harness.cluster_files.slots import Limits, NodeGroup
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.harness.cluster_files.yaml_tree import Text, as_flag
 from fencepost.model.configuration.checked import read_topic_properties
@@ -83,6 +84,8 @@ class Description:
     is_reported: running brokers reported the settings of `nodes`, so they are in effect.
     facts: what the readers found about storage, the ensemble and reassignments.
     sites: where the nodes run, unless only their addresses show it.
+    groups: where the files configure the nodes; a report of a running cluster has none.
+    limits: what the platform prescribes.
     has_zookeeper_file: `zookeeper_properties` are a server's whole file.
     unmodelled: settings that the model does not have, and that are not among the properties of `nodes`.
     """
@@ -102,6 +105,8 @@ class Description:
     facts: list[Fact] = field(default_factory=list)
     sites: list[Site] = field(default_factory=list)
     has_zookeeper_file: bool = False
+    groups: list[NodeGroup] = field(default_factory=list)
+    limits: Limits = field(default_factory=Limits)
 
     @property
     def ephemeral(self) -> list[Fact]:

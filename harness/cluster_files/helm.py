@@ -16,6 +16,7 @@ charts are refused.
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import reduce
+from itertools import product
 from typing import Any
 
 from fencepost.harness.cluster_files.description import (
@@ -36,6 +37,7 @@ from fencepost.harness.cluster_files.kubernetes import origin_at
 from fencepost.harness.cluster_files.machines import Disk, Site
 from fencepost.harness.cluster_files.pods import pod_volumes
 from fencepost.harness.cluster_files.scheduling import in_kubernetes, labels_at, one_per_machine
+from fencepost.harness.cluster_files.slots import NodeGroup, Slot, Syntax, lines_slot, stated, yaml_slot
 from fencepost.harness.cluster_files.storage import (
     COMPUTED,
     DIRECTORY_SETTINGS,
@@ -56,7 +58,7 @@ from fencepost.harness.cluster_files.yaml_tree import (
 )
 from fencepost.model.configuration.checked import NoEffect
 from fencepost.model.configuration.environment import BITNAMI, kafka_properties
-from fencepost.model.configuration.known import server_fields
+from fencepost.model.configuration.known import server_fields, version_of
 from fencepost.model.configuration.properties_file import Property, PropertyError, parse_properties
 
 _CHART = "the defaults of Bitnami's chart"
@@ -233,6 +235,12 @@ def _old_layout(values: Any, source: str, description: Description) -> _Members:
     count = count_at(values, "replicaCount", low=1) or 1
     site = Site("kafka", origin_at(values, source), count, is_broker=True, is_voter=is_kraft)
     _add_site(site, values, settings, description)
+    slot, named = lines_slot(_properties(at(values, "config"))), None
+    if slot is None and (top := yaml_slot(values, (), Syntax.MAP)):
+        slot = yaml_slot(values, ("extraEnvVars",), Syntax.ENTRIES, "KAFKA_CFG_")
+        named = replace(top, names=tuple((name, key) for key, (name, _) in _OLD_VALUES.items()))
+    size = None if is_kraft else stated(values, "replicaCount")
+    description.groups.append(NodeGroup(site.origin, settings, slot, size=size, named_slot=named))
     return [(first + index, "broker,controller" if is_kraft else "", settings) for index in range(count)]
 
 
@@ -266,6 +274,8 @@ def _new_layout(values: Any, source: str, description: Description) -> _Members:
         )
         if count:
             _add_site(site, own, settings, description)
+            slot, size = _slot(values, own, description.release), None if site.is_voter else stated(own, "replicaCount")
+            description.groups.append(NodeGroup(site.origin, settings, slot, site.is_broker, size))
         members += [
             ((default_first if first is None else first) + index, roles[group], settings) for index in range(count)
         ]
@@ -274,6 +284,18 @@ def _new_layout(values: Any, source: str, description: Description) -> _Members:
             raise PropertyError(f"{source}: these values give no controller; set controller.replicaCount")
         return [(node_id, "", settings) for node_id, _, settings in members]
     return members
+
+
+def _slot(values: Any, own: Any, release: str | None) -> Slot | None:
+    """Use a key that the values have already. Else the release shows the chart: 32 came with Kafka 4.0."""
+    for key, part in product(("overrideConfiguration", "extraConfigYaml", "extraConfig"), (values, own)):
+        if isinstance(at(part, key), dict):
+            return yaml_slot(part, (key,), Syntax.MAP)
+        if text_at(part, key):
+            return lines_slot(_properties(part[key]))
+    if values.keys() & {"kraft", "zookeeper", "extraConfig"} or (version_of(release) or (4, 0)) < (4, 0):
+        return yaml_slot(values, ("extraConfig",), Syntax.NEW_TEXT)
+    return yaml_slot(values, ("overrideConfiguration",), Syntax.MAP)
 
 
 def _properties(value: Any) -> list[Property]:
@@ -316,12 +338,15 @@ def _topic(topic: Any, values: Any, source: str) -> Topic:
     replicas = count_at(topic, "replicationFactor", low=1) or count_at(
         values, "provisioning", "replicationFactor", low=1
     )
+    settings = yaml_properties(mapping_at(topic, "config"))
     return Topic(
         str(name),
         partitions or 1,
         replicas or 1,
-        topic_settings(yaml_properties(mapping_at(topic, "config"))),
+        topic_settings(settings),
         origin=name.origin,
+        stated_replicas=stated(topic, "replicationFactor") or stated(values["provisioning"], "replicationFactor"),
+        stated_settings=settings,
     )
 
 

@@ -4,8 +4,8 @@ Give one `aws_msk_cluster` with the `aws_msk_configuration` that it names, or th
 `terraform-aws-modules/msk-kafka-cluster` or `cloudposse/msk-apache-kafka-cluster`. Topics come from `aws_msk_topic` and
 `kafka_topic`, also in the folder's other files if it has only one cluster. Serverless clusters are refused.
 
-Each subnet is a zone. If their number is unknown, the number of brokers decides; two zones are assumed if it allows
-both.
+Each subnet is a zone, with equally many brokers. If their number is unknown, the number of brokers decides; two zones
+are assumed if it allows both.
 
 The "Default Amazon MSK configuration" of Amazon's developer guide applies: 3 replicas with a minimum of 2 in three
 zones, 2 with a minimum of 1 in two, and unclean elections except with tiered storage or Express brokers. Three
@@ -32,11 +32,13 @@ from fencepost.harness.cluster_files.facts import FactName
 from fencepost.harness.cluster_files.hcl import Block, NotKnown, as_text
 from fencepost.harness.cluster_files.images import release_in
 from fencepost.harness.cluster_files.positions import file_of
+from fencepost.harness.cluster_files.slots import Limits, NodeGroup, Slot, Syntax, lines_slot
 from fencepost.harness.cluster_files.terraform import Module, not_known
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.harness.cluster_files.yaml_tree import Text, count_at
 from fencepost.model.configuration.checked import NoEffect
 from fencepost.model.configuration.cluster.precedence import (
+    ELR,
     MIN_ISR,
     OFFSETS_REPLICATION,
     REPLICATION,
@@ -49,6 +51,9 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 
 _SERVICE, _CONFIGURATION = "Amazon MSK's defaults", "aws_msk_configuration"
 _MANAGED = (FactName.ENSEMBLE, FactName.STORAGE, FactName.ZOOKEEPER_STORAGE, FactName.MACHINES, FactName.DISKS)
+#: What a configuration cannot set. Express brokers also prescribe their replication and storage.
+_FIXED = frozenset({ELR})
+_FIXED_FOR_EXPRESS = _FIXED | {MIN_ISR, UNCLEAN, OFFSETS_REPLICATION, "log.flush.interval.messages"}
 _QUORUM, _FIRST_CONTROLLER_ID = 3, 101
 
 
@@ -146,10 +151,11 @@ def _read_cluster(module: Module, cluster: Block, names: _Names, description: De
         AUTO_CREATE: False,
         **dict.fromkeys((OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION), min(brokers, 3)),
     }
-    settings = [
-        *(Property(name, as_text(value), _SERVICE) for name, value in defaults.items()),
-        *_configuration(module, cluster, names, description.notes),
-    ]
+    own, slot = _configuration(module, cluster, names, description.notes)
+    settings = [*(Property(name, as_text(value), _SERVICE) for name, value in defaults.items()), *own]
+    size = None if names.per_zone else Property(names.brokers, str(brokers), cluster.attributes[names.brokers].origin)
+    description.groups.append(NodeGroup(cluster.origin, settings, slot, size=size))
+    description.limits = Limits(zones, _FIXED_FOR_EXPRESS if is_express else _FIXED)
     description.unmodelled += [
         Property(name, "true", cluster.origin)
         for name, is_on in ((TIERED_BROKERS, is_tiered), (MSK_EXPRESS, is_express))
@@ -180,7 +186,12 @@ def _zones(module: Module, group: Block, name: str, brokers: int, notes: list[st
         zones = _length(module.evaluator.value(group.attributes.get(name)))
     except NotKnown:
         zones = 0
-    if zones and brokers % zones == 0:
+    if zones and brokers % zones:
+        raise PropertyError(
+            f"{group.origin}: MSK needs equally many brokers in each of the {zones} subnets; "
+            f"make their number, {brokers}, a multiple of {zones}"
+        )
+    if zones:
         return zones
     zones = 3 if brokers % 2 else 2
     if brokers % 6 == 0:
@@ -191,8 +202,10 @@ def _zones(module: Module, group: Block, name: str, brokers: int, notes: list[st
     return zones
 
 
-def _configuration(module: Module, cluster: Block, names: _Names, notes: list[str]) -> list[Property]:
-    """The user's settings. A configuration counts only if the cluster refers to it."""
+def _configuration(
+    module: Module, cluster: Block, names: _Names, notes: list[str]
+) -> tuple[list[Property], Slot | None]:
+    """The user's settings, and the slot for more. A configuration counts only if the cluster refers to it."""
 
     def properties(text: Any) -> list[Property]:
         if isinstance(text, Text):
@@ -219,7 +232,8 @@ def _configuration(module: Module, cluster: Block, names: _Names, notes: list[st
             )
             for block in module.given.inner("resource", _CONFIGURATION)
         ]
-        return _mapping(module, cluster, names.properties)
+        settings = _mapping(module, cluster, names.properties)
+        return settings, lines_slot(settings, syntax=Syntax.HCL_MAP) or _new_slot(module, cluster, names)
     named = re.match(rf"(?:\$\{{)?{_CONFIGURATION}\.([\w-]+)", reference.word())
     found = module.blocks.inner("resource", _CONFIGURATION, named[1]) if named else []
     if not found:
@@ -233,7 +247,17 @@ def _configuration(module: Module, cluster: Block, names: _Names, notes: list[st
         for info in cluster.inner("configuration_info")
         if (revision := info.attributes.get("revision")) and revision.word().isdigit()
     ]
-    return module.get(found[-1], "server_properties", properties) or []
+    settings = module.get(found[-1], "server_properties", properties) or []
+    return settings, lines_slot(settings)
+
+
+def _new_slot(module: Module, cluster: Block, names: _Names) -> Slot | None:
+    """None if a configuration exists that could be meant, or that would have the same name."""
+    if module.blocks.inner("resource", _CONFIGURATION) or names.properties in cluster.attributes:
+        return None
+    if names.properties:
+        return Slot(Syntax.NEW_HCL_MAP, cluster.origin, key=names.properties)
+    return Slot(Syntax.NEW_MSK_CONFIGURATION, cluster.origin, key=cluster.labels[-1])
 
 
 def _mapping(module: Module, block: Block, name: str) -> list[Property]:
@@ -266,6 +290,7 @@ def _topics(module: Module, block: Block) -> list[Topic]:
             _count(module, own, "replication_factor"),
             topic_settings(_mapping(module, own, settings)),
             origin=block.origin,
+            stated_settings=_mapping(module, own, settings),
         )
         for own in instances
     ]

@@ -10,6 +10,7 @@ from fencepost.harness.cluster_files.images import image_of
 from fencepost.harness.cluster_files.kubernetes import kind_of, name_of, origin_of
 from fencepost.harness.cluster_files.machines import HOSTNAME, Disk, Site
 from fencepost.harness.cluster_files.scheduling import in_kubernetes, labels_at
+from fencepost.harness.cluster_files.slots import Syntax, yaml_slot
 from fencepost.harness.cluster_files.storage import Unsure, place_on_host
 from fencepost.harness.cluster_files.yaml_tree import Text, at, count_at, list_at, mapping_at, text_at
 from fencepost.model.configuration.properties_file import Property
@@ -92,6 +93,7 @@ def containers_of(workload: Any, maps: ConfigMaps) -> list[Container]:
                 volumes=pod_volumes(own, pod, workload, is_pinned=len(site.allowed.get(HOSTNAME, ())) == 1),
                 replicas=site.count,
                 site=replace(site, disk=_disk(pod, workload, site.count)),
+                slot=yaml_slot(own, ("env",), Syntax.ENTRIES),
                 keeps_host_name=kind_of(workload) == "statefulset" or at(pod, "hostname") is not None,
             ),
             workload,

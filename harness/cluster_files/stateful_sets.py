@@ -21,6 +21,7 @@ from typing import Any
 from fencepost.harness.cluster_files.containers import (
     is_node,
     is_zookeeper,
+    node_group,
     node_properties,
     note_storage,
     oldest_release,
@@ -189,6 +190,7 @@ def _pod(
             if item.name in IDENTITY and item.name not in stated
         ]
     properties = _visible(properties)
+    description.groups.append(node_group(service, properties, file))
     note_storage(service, properties, bool(file), description)
     return properties
 

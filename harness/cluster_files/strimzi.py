@@ -24,6 +24,7 @@ from fencepost.harness.cluster_files.images import release_in
 from fencepost.harness.cluster_files.kubernetes import kind_of, name_of, origin_at, origin_of, resources
 from fencepost.harness.cluster_files.machines import Disk, Site
 from fencepost.harness.cluster_files.scheduling import in_kubernetes, labels_at
+from fencepost.harness.cluster_files.slots import NodeGroup, Syntax, stated, yaml_slot
 from fencepost.harness.cluster_files.storage import Unsure, storage_fact
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.harness.cluster_files.yaml_tree import Text, at, count_at, list_at, mapping_at, text_at
@@ -124,6 +125,13 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
         if not any(role in roles for _, roles, _ in members):
             raise PropertyError(f"{origin_of(cluster)}: no KafkaNodePool has the role {role}; give all pools")
     description.nodes, description.is_whole = counted_nodes(source, members), True
+    of_brokers = [pool["spec"] for pool in pools if list_at(pool, "spec", "roles") == ["broker"]]
+    if on_zookeeper and (not pools or annotations["node-pools"] == "disabled"):
+        of_brokers = [kafka]
+    size = stated(of_brokers[0], "replicas") if of_brokers else None
+    description.groups.append(
+        NodeGroup(origin_of(cluster), settings, yaml_slot(kafka, ("config",), Syntax.MAP), size=size)
+    )
     description.platform = Platform.KUBERNETES
     if on_zookeeper:
         description.zookeepers = count_at(cluster, "spec", "zookeeper", "replicas", low=1)
@@ -255,10 +263,13 @@ def _read_racks(kafka: Any, description: Description) -> None:
 
 
 def _topic(resource: Any) -> Topic:
+    settings = yaml_properties(mapping_at(resource, "spec", "config"))
     return Topic(
         str(text_at(resource, "spec", "topicName") or name_of(resource)),
         count_at(resource, "spec", "partitions", low=1, high=MOST_PARTITIONS),
         count_at(resource, "spec", "replicas", low=1),
-        topic_settings(yaml_properties(mapping_at(resource, "spec", "config"))),
+        topic_settings(settings),
         origin=origin_of(resource),
+        stated_replicas=stated(at(resource, "spec"), "replicas"),
+        stated_settings=settings,
     )

@@ -2,13 +2,14 @@
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.cluster.precedence import MIN_ISR as MIN_ISR
 from fencepost.model.configuration.cluster.precedence import REPLICATION, UNCLEAN
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
+from fencepost.model.configuration.properties_file import Property
 
 if TYPE_CHECKING:
     from fencepost.harness.simulation.spec import RunSpec
@@ -57,6 +58,10 @@ class Topic:
     settings: tuple[tuple[str, str], ...] = ()
     placement: tuple[Partition, ...] = ()
     origin: str = "given"
+    #: The line that gives its replicas, if it is safe to change that for a topic that exists.
+    stated_replicas: Property | None = field(default=None, compare=False)
+    #: The lines that give its settings, if a file declares them.
+    stated_settings: Sequence[Property] = field(default=(), compare=False, repr=False)
 
     @property
     def stages(self) -> list[Partition]:

@@ -16,7 +16,7 @@ MOST_DEPTH = 100
 #: An alias counts as all the values that it stands for.
 MOST_VALUES = 2_000_000
 _NULLS = ("", "~", "null", "Null", "NULL")
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
 class Text(str):
@@ -52,7 +52,7 @@ def yaml_documents(text: str, source: str) -> list[Any]:
     """
     if len(text) > MOST_CHARACTERS:
         raise PropertyError(f"{source}: YAML of more than {MOST_CHARACTERS:,} characters is not read; split the file")
-    events = yaml.parse(text, _LOADER)
+    events = yaml.parse(text, LOADER)
     builder = _Builder(events, source)
     try:
         documents = [builder.value(next(events), 0) for event in events if isinstance(event, yaml.DocumentStartEvent)]

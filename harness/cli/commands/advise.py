@@ -60,6 +60,8 @@ _LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
 @Option("--must-survive", _ROWS, "For CI: exit with 1 only if one of these rows loses data.", multiple=True)
 @Option("--must-stay-writable", _ROWS, "For CI: likewise if writes do not resume without a repair.", multiple=True)
 @Option("--assume", _FACTS, "Vouch for facts that the files do not show, or that differ in production.", multiple=True)
+@Option("--patch", FLAG, "Print the needed changes as a diff for `git apply`. No file is changed.")
+@Option("--reassignment", FLAG, "Print the JSON for kafka-reassign-partitions that existing topics need.")
 @Option("--kafka-version", Text("X.Y"), "Your release of Kafka.", "as your files say, else 4.0, or 3.9 with ZooKeeper")
 @Option("--migration", FLAG, "Assess a migration to KRaft instead: each step's time, worst crash and rollback.")
 @Option("--partitions", IntRange(1, 1000), "With --migration: number of partitions.", "1000")
@@ -78,6 +80,7 @@ def advise(migration: bool, partitions: int | None, topics: int | None, jobs: in
     \b
     fencepost advise --server-properties server.properties
     fencepost advise --cluster-file compose.yaml --must-survive broker,disk
+    fencepost advise --cluster-file values.yaml --patch | git apply
     fencepost advise --bootstrap-server localhost:9092 --format markdown
     fencepost advise --server-properties server.properties --migration --partitions 4000
 
@@ -89,6 +92,10 @@ def advise(migration: bool, partitions: int | None, topics: int | None, jobs: in
     from fencepost.harness.cli.run_spec import build_spec
 
     form = "json" if options["as_json"] else options["form"]
+    for name, other in (("patch", "reassignment"), ("reassignment", "patch")):
+        if options[name]:
+            refuse((other, "migration", "form", "as_json", "verbose"), f"cannot be used with --{name}; use one of them")
+            options["budget"] = 0
     if not migration:
         refuse(("partitions", "topics"), "use it with --migration")
         return _advise_failures({**options, **_FIXED}, jobs, form)
@@ -106,8 +113,9 @@ def advise(migration: bool, partitions: int | None, topics: int | None, jobs: in
 def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.advice import assessment, inputs, releases
     from fencepost.harness.advice.deployment import deployment_of
+    from fencepost.harness.advice.remedies import remedies_of
     from fencepost.harness.advice.stalls import measure_stalls
-    from fencepost.harness.cli.commands import advise_output, shrink_output
+    from fencepost.harness.cli.commands import advise_output, advise_patch, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.runs.store import check_store
@@ -143,8 +151,13 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
             watch.begin("simulating an open transaction and rebalances")
             stalls = measure_stalls(groups[0].spec, is_shortened=times > 1)
-    answer = advise_output.Answer(advice, asked, cluster, times, stalls)
-    if form == "json":
+    remedies = remedies_of(advice, advise_patch.given_input(given, options["producer_properties"]))
+    answer = advise_output.Answer(advice, asked, cluster, times=times, remedies=remedies, stalls=stalls)
+    if options["patch"]:
+        advise_patch.print_patch(answer)
+    elif options["reassignment"]:
+        advise_patch.print_reassignment(answer)
+    elif form == "json":
         output.print_json(advise_output.to_data(answer))
     elif is_short:
         advise_output.print_screen(answer)

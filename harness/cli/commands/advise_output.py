@@ -11,6 +11,7 @@ from fencepost.harness.advice.consumers import consumer_lines
 from fencepost.harness.advice.data import advice_data
 from fencepost.harness.advice.fact_words import fact_lines, fact_notes
 from fencepost.harness.advice.flaws import exposures
+from fencepost.harness.advice.remedies import Remedies
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.screen import WIDTH, Surroundings, screen
 from fencepost.harness.advice.stall_words import stall_data, stall_lines
@@ -56,6 +57,7 @@ class Answer:
     asked: RunOptions
     cluster: ClusterUnderTest
     times: int
+    remedies: Remedies
     stalls: Stalls | None = None
 
     @property
@@ -66,7 +68,7 @@ class Answer:
     @property
     def summary(self) -> Summary:
         """What to do."""
-        return summary_of(self.advice, self.without_effect)
+        return summary_of(self.advice, self.without_effect, self.remedies)
 
     def first_sections(self) -> list[Section]:
         """Return the headline with the needed changes, and the gates."""
@@ -74,7 +76,9 @@ class Answer:
         lines = [(f"{number}.", text) for number, text in enumerate(summary.needed, 1)]
         lines[:0] = [("", summary.still_lost)] if summary.still_lost else []
         lines += [("warning", text) for text in summary.warnings]
-        return [Section(summary.headline, lines=lines), *words.gates_section(self.advice)]
+        edits = [("", edit.words) for edit in self.remedies.patch.edits]
+        places = [Section("Where to make the changes", lines=edits)] if edits else []
+        return [Section(summary.headline, lines=lines), *places, *words.gates_section(self.advice)]
 
     @property
     def directory(self) -> Path | None:
@@ -241,6 +245,8 @@ def to_data(answer: Answer) -> dict[str, Any]:
         "needed": summary.needed,
         "optional": summary.optional,
         "warnings": summary.warnings,
+        "edits": [edit.to_data() for edit in answer.remedies.patch.edits],
+        "reassignment": answer.remedies.reassignment.to_data(),
         "without_effect": answer.without_effect,
         **advice_data(advice, answer.times),
         "judged": answer.cluster.to_data(),

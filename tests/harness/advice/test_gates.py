@@ -162,7 +162,15 @@ def test_advice_says_whose_replicas_or_minimum_it_means(advise: Advise, tmp_path
     printed = advise("disk", "--kafka-version", "3.6", default_replication_factor="1")[1]
     assert "a new topic has 1 replica" in " ".join(printed.split())
     topics = written(tmp_path / "topics.txt", described("a", "1,2,3", "min.insync.replicas=2"))
-    printed = advise("power-several-down", "--cluster-file", topics, changes=True, min_insync_replicas="1")[1]
+    printed = advise(
+        "power-several-down",
+        "--cluster-file",
+        topics,
+        "--assume",
+        "no-other-topics",
+        changes=True,
+        min_insync_replicas="1",
+    )[1]
     assert "(is 1 for __consumer_offsets)" in " ".join(printed.split())
 
 

@@ -23,7 +23,7 @@ from fencepost.harness.advice.table import RowResult
         ("1", "1", "Change needed: one ordinary failure", "  1. Set default.replication.factor=3 on all nodes (is 1)"),
         ("3", "1", "Change needed: one failure loses data whenever", "  1. Set min.insync.replicas=2 (is 1)"),
         ("3", "2", "No change needed: only a rare combination", "  optional: "),
-        ("3", "3", "Change needed: writes stop", "  1. Set min.insync.replicas=2: "),
+        ("3", "3", "Change needed: writes stop", "  1. Set min.insync.replicas=2 (is 3)"),
     ],
 )
 def test_it_begins_with_what_to_do(advise: Advise, replicas: str, minimum: str, headline: str, change: str) -> None:

@@ -1,0 +1,74 @@
+"""A user's file as its lines, and a change of one line."""
+
+import re
+from functools import cached_property
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import yaml
+
+from fencepost.harness.advice.patch.secrets import is_harmless
+from fencepost.harness.cluster_files.yaml_tree import LOADER
+
+
+class NotSafe(Exception):
+    """A change cannot be made by a patch. The argument says why."""
+
+
+class Splice(NamedTuple):
+    """Replaces the columns from `start` to `end` of a line. All count from 0. New lines go in at column 0."""
+
+    line: int
+    start: int
+    end: int
+    text: str
+
+
+class Document:
+    """The lines keep their ends and their bytes. Raises NotSafe for a file that a diff cannot describe."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        try:
+            # A pipe cannot be read twice.
+            content = path.read_bytes() if path.is_file() else b""
+        except OSError:
+            content = b""
+        if not content or re.search(rb"\0|\r(?!\n)|\xc2\x85|\xe2\x80[\xa8\xa9]", content):
+            raise NotSafe("git cannot patch this file")
+        self.text = content.decode("utf-8", "surrogateescape")
+        self.lines: list[str] = re.findall(r"[^\n]*\n|[^\n]+", self.text)
+
+    @cached_property
+    def yaml_nodes(self) -> list[Any]:
+        """Its YAML documents, with the position of each part. Raises NotSafe."""
+        try:
+            return list(yaml.compose_all(self.text.encode(errors="replace").decode(), LOADER))
+        except yaml.YAMLError:
+            raise NotSafe("the layout of this file is not understood") from None
+
+    def line(self, number: int) -> str:
+        """A line; empty outside the file."""
+        return self.lines[number] if 0 <= number < len(self.lines) else ""
+
+    def may_show(self, number: int, is_needed: bool = False) -> bool:
+        """Whether a diff may print this line. is_needed: it cannot do without."""
+        return is_harmless(self.line(number), self.line(number - 1), allows_prose=is_needed)
+
+    def changed(self, splice: Splice) -> Splice:
+        """Check a change within a line. `git apply` also needs the next line, so both are shown."""
+        if not all(self.may_show(number, is_needed=True) for number in (splice.line, splice.line + 1)):
+            raise NotSafe("a diff would show a line that may hold a secret")
+        return splice
+
+    def inserted(self, places: list[int], lines: list[str]) -> Splice:
+        """Put new lines before the first of these lines that a diff may show."""
+        end = "\r\n" if self.lines[0].endswith("\r\n") else "\n"
+        for place in places:
+            if place == len(self.lines):
+                is_possible = self.text.endswith("\n") and self.may_show(place - 1)
+            else:
+                is_possible = not self.line(place).startswith("\ufeff")
+            if is_possible and self.may_show(place):
+                return Splice(place, 0, 0, "".join(line + end for line in lines))
+        raise NotSafe("a diff would show a line that may hold a secret")

@@ -1,0 +1,72 @@
+"""The changes that the answer proposes: those that remove an obstacle, then those that prevent a loss."""
+
+from dataclasses import dataclass
+
+from fencepost.harness.advice.assessment import Advice
+from fencepost.harness.advice.changes import FLUSH, Change
+from fencepost.harness.advice.improvements import Improvement
+from fencepost.harness.advice.obstacles import some
+from fencepost.harness.advice.rows import MAINTENANCE, ONE_FAILURE
+from fencepost.harness.advice.subjects import Subject
+from fencepost.harness.advice.words import change_words, gains, when
+from fencepost.harness.text.words import joined
+from fencepost.model.configuration.cluster.precedence import ELR, REPLICATION
+
+
+@dataclass(frozen=True, slots=True)
+class Proposal:
+    """Changes that belong together, for one group of topics."""
+
+    changes: tuple[Change, ...]
+    subject: Subject
+    #: What they achieve.
+    reason: str
+    is_needed: bool = True
+
+    @property
+    def words(self) -> str:
+        """Such as "Set acks=all (is 1)"."""
+        first = self.changes[0]
+        is_of_topics = first.name == REPLICATION and not self.subject.has_new_topics
+        verb = "Set" if first.is_setting and first.name != ELR and not is_of_topics else "Use"
+        return f"{verb} {joined(change_words(change, self.subject) for change in self.changes)}"
+
+    def covers(self, other: "Proposal") -> bool:
+        """Whether it has all changes of the other. Replicas are proposed for each group of topics by itself."""
+        own = {(change.name, change.value) for change in self.changes}
+        if self.subject.topics != other.subject.topics:
+            own = {(name, value) for name, value in own if name != REPLICATION}
+        return own >= {(change.name, change.value) for change in other.changes}
+
+
+def proposals_of(advice: Advice) -> list[Proposal]:
+    """All proposals, in the order in which to make them. Groups of topics can repeat each other's."""
+    subjects = [(group, group.subject.repaired or group.subject) for group in advice.groups]
+    found = [
+        Proposal(one.changes, subject, one.text)
+        for group, subject in subjects
+        for one in group.obstacles
+        if one.changes
+    ]
+    if not advice.interrupted:
+        for group, subject in subjects:
+            found += [
+                Proposal(one.changes, subject, _effect(one), _is_needed(one, advice)) for one in group.improvements
+            ]
+    return found
+
+
+def _is_needed(improvement: Improvement, advice: Advice) -> bool:
+    """An fsync for each write and eligible leader replicas are a choice, if they only help in rare combinations."""
+    helped = {*improvement.saves, *improvement.softens}
+    return any(change.name not in (ELR, FLUSH) for change in improvement.changes) or bool(
+        helped & {*ONE_FAILURE, *MAINTENANCE, *advice.plan.must_survive}
+    )
+
+
+def _effect(improvement: Improvement) -> str:
+    what, rows = gains(improvement)[0]
+    helps = f"{what} {when(rows)}"
+    if improvement.stops_writes:
+        return f"{helps}; but writes stop in {some(improvement.stops_writes)}"
+    return f"{helps}; each write waits for an fsync" if improvement.changes[-1].name == FLUSH else helps

@@ -1,0 +1,66 @@
+"""The proposals in the terms of the user's input: a sentence for each, a patch, and a reassignment."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from fencepost.harness.advice.assessment import Advice
+from fencepost.harness.advice.patch.edits import Edit, Patch
+from fencepost.harness.advice.patch.wishes import Given
+from fencepost.harness.advice.proposals import Proposal, proposals_of
+from fencepost.harness.advice.reassignment import Reassignment, reassignment_of
+from fencepost.harness.cluster_files.positions import position_of
+
+
+@dataclass(frozen=True, slots=True)
+class Remedies:
+    """The patch and the reassignment have only the changes that are needed."""
+
+    needed: list[str]
+    optional: list[str]
+    patch: Patch
+    reassignment: Reassignment
+
+    @property
+    def warning(self) -> str | None:
+        """Say that no setting moves the data that exists."""
+        if not self.reassignment.is_needed:
+            return None
+        how = "--reassignment prints the plan" if self.reassignment.moves else "see --reassignment"
+        return (
+            f"no setting gives more replicas to existing topics, or to __consumer_offsets; reassign them first ({how})"
+        )
+
+
+def remedies_of(advice: Advice, given: Given) -> Remedies:
+    """Find the places of all proposals. It reads the files again."""
+    proposals = proposals_of(advice)
+    needed, optional = [one for one in proposals if one.is_needed], [one for one in proposals if not one.is_needed]
+    patch = Patch(needed, given)
+    return Remedies(
+        needed=_sentences(needed, patch),
+        optional=_sentences(optional, Patch(optional, given)),
+        patch=patch,
+        reassignment=reassignment_of(needed, given.description),
+    )
+
+
+def _sentences(proposals: Sequence[Proposal], patch: Patch) -> list[str]:
+    """A proposal that an earlier one covers only adds its places to that."""
+    edits: dict[int, list[Edit]] = {}
+    for place, proposal in enumerate(proposals):
+        first = next((earlier for earlier in edits if proposals[earlier].covers(proposal)), place)
+        edits.setdefault(first, []).extend(patch.edits_of(place))
+    return [
+        f"{proposals[place].words}{_where(proposals[place], own)}: {proposals[place].reason}"
+        for place, own in edits.items()
+    ]
+
+
+def _where(proposal: Proposal, edits: Sequence[Edit]) -> str:
+    """Name the first place, with its key if that differs from Kafka's, and count the others."""
+    placed = [edit for edit in edits if position_of(edit.origin)]
+    if not placed:
+        return ""
+    first, others = placed[0], len({edit.origin for edit in placed}) - 1
+    key = "" if any(first.key == change.name for change in proposal.changes) else f" as {first.key}"
+    return f"{key} in {first.origin}" + (f" and {others} more" if others else "")
