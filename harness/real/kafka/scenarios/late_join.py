@@ -7,15 +7,20 @@
 In the control, the first copy arrives before step 2.
 """
 
+from confluent_kafka import KafkaException
+
+from fencepost.harness.real.kafka.clients.librdkafka.library import error_name
 from fencepost.harness.real.kafka.clients.librdkafka.member import Member, with_offsets
 from fencepost.harness.real.kafka.scenarios.stage import FIRST, PATIENCE_S, SECOND, TOPIC, Stage
 from fencepost.harness.simulation.workload import GROUPS, PARTITIONS
 from fencepost.histories.vocabulary import DescribeGroup
+from fencepost.model.protocol import errors
 
 _A, _B, _ADMINISTRATOR = 1, 2, 0
 _POLL = {"f": "poll", "group": GROUPS[0], "topics": [TOPIC], "instance": None}
 #: More than two heartbeat intervals: every member has then learned of a change.
 _HEARTBEATS_S = 12.0
+_NOT_READY = (errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.COORDINATOR_LOAD_IN_PROGRESS)
 
 
 def late_join(stage: Stage) -> None:
@@ -37,9 +42,8 @@ def late_join(stage: Stage) -> None:
             _ADMINISTRATOR,
             {"f": "produce", "topic": TOPIC, "partition": index, "acks": -1, "idempotent": True, "insist": True},
         )
-    with stage.cluster.host(stage.cluster.client_ids[_A]).entered():
-        # This opens the connection to the coordinator, so that the heartbeat is the first request to stall.
-        _member(stage, _A).open(_POLL).committed(with_offsets({FIRST: 0}), PATIENCE_S)
+    # This opens the connection to the coordinator, so that the heartbeat is the first request to stall.
+    stage.wait("the coordinator answers A", lambda: _fetches_offsets(stage, _A))
     stall = stage.stall_connections(_A)
     stage.wait("A has both partitions", lambda: polled(_A) == {FIRST, SECOND})
     if stage.is_control:
@@ -54,6 +58,18 @@ def late_join(stage: Stage) -> None:
     stage.wait("the group is described", members)
     stage.heal()
     stage.wait("each has one partition", lambda: len(polled(_A)) == len(polled(_B)) == 1)
+
+
+def _fetches_offsets(stage: Stage, client: int) -> bool:
+    """The first fetch creates __consumer_offsets. A broker names itself the coordinator before it has taken that up."""
+    try:
+        with stage.cluster.host(stage.cluster.client_ids[client]).entered():
+            _member(stage, client).open(_POLL).committed(with_offsets({FIRST: 0}), PATIENCE_S)
+    except KafkaException as failure:
+        if error_name(failure) not in _NOT_READY:
+            raise
+        return False
+    return True
 
 
 def _member(stage: Stage, client: int) -> Member:

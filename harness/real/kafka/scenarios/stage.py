@@ -17,6 +17,7 @@ from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.simulation.workload import PARTITIONS, TOPICS, partitions_of, topic_creations
+from fencepost.model.protocol import errors
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.schedule.injector import Injector
 
@@ -92,7 +93,9 @@ class Stage:
     def _run(self) -> None:
         try:
             for creation in topic_creations([TOPIC], 0, min(3, len(self.cluster.brokers)), {}):
-                self.must(0, creation)
+                # On a busy machine, the retry of a creation finds the topic of the first attempt.
+                if (error := self.do(0, creation)) not in (None, errors.TOPIC_ALREADY_EXISTS):
+                    raise StepFailed(f"create-topic ended with {error}")
             self.wait("the topic has leaders", lambda: all(map(self.cluster.leaders_of, (FIRST, SECOND))))
             self._script(self)
             for read in committed_reads(partitions_of([TOPIC])):
