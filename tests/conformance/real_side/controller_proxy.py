@@ -9,17 +9,21 @@ from functools import partial
 from real_side.proxy import Proxy, end, pass_on, read, send
 
 _API_KEY = struct.Struct(">h")
-_REGISTRATION, _HEARTBEAT = 62, 63
+_ENVELOPE, _REGISTRATION, _HEARTBEAT = 58, 62, 63
 
 
 class ControllerProxy(Proxy):
-    """heartbeats: how many have passed."""
+    """heartbeats: how many have passed.
+
+    drops_envelopes: close each connection that carries a forwarded request. envelopes: how many were dropped.
+    """
 
     def __init__(self, server_port: int) -> None:
         super().__init__(server_port)
         self._is_to_hold = False
         self._held: list[tuple[socket.socket, bytes]] = []
-        self.heartbeats = 0
+        self.heartbeats = self.envelopes = 0
+        self.drops_envelopes = False
 
     def hold_registrations(self) -> None:
         """From now on, stall each connection that carries a registration."""
@@ -48,6 +52,9 @@ class ControllerProxy(Proxy):
             while (frame := read(client)) is not None:
                 (key,) = _API_KEY.unpack_from(frame)
                 self.heartbeats += key == _HEARTBEAT
+                if key == _ENVELOPE and self.drops_envelopes:
+                    self.envelopes += 1
+                    break
                 if key == _REGISTRATION and self._is_to_hold:
                     self._held.append((server, frame))
                     return
