@@ -41,6 +41,7 @@ from fencepost.checkers.kafka.metadata.entries import MetadataEntries
 from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
 from fencepost.checkers.kafka.metadata.reads import MetadataReads
 from fencepost.checkers.kafka.metadata.single_controller import SingleController
+from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
 from fencepost.checkers.kafka.migration.dual_writes import DualWrites
 from fencepost.checkers.kafka.migration.handover import Handover
 from fencepost.checkers.kafka.migration.progress import DuringMigration, MigrationProgress
@@ -66,6 +67,7 @@ from fencepost.checkers.kafka.replication.committed_records import CommittedReco
 from fencepost.checkers.kafka.replication.isr_membership import IsrMembership
 from fencepost.checkers.kafka.replication.logs import Replication
 from fencepost.checkers.kafka.replication.min_isr import MinIsr
+from fencepost.checkers.kafka.replication.named_state import NamedState
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
 from fencepost.checkers.kafka.run.gaps import BeyondPromises, RunGaps
 from fencepost.checkers.kafka.run.paired_operations import PairedOperations
@@ -103,6 +105,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     SingleController,
     ZkWriteFencing,
     EpochFencing,
+    StaleAuthority,
     BrokerAdmission,
     MetadataConsistency,
     MetadataReads,
@@ -124,6 +127,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     LatestOffsets,
     ConsultedAcls,
     Reassignments,
+    NamedState,
     BrokerProcess,
     TransactionReads,
     ExactlyOnce,

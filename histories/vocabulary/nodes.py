@@ -46,6 +46,22 @@ class RequestUnanswered(Observation, f="request-unanswered", section=Section.PRO
     timed_out_us: int
 
 
+class StaleObeyed(Observation, f="stale-obeyed", section=Section.PROCESSES, key="partition"):
+    """The transport saw the node obey a message with an older epoch than one that it had adopted.
+
+    kind names the epoch. effect is `accepted`, `fsync`, or the observation that the message caused. seen_in is the
+    index of the event with the newer epoch, if there is one.
+    """
+
+    message: str
+    from_: int
+    kind: str
+    effect: str
+    seen_in: int | None
+    message_epoch: Epoch
+    seen_epoch: Epoch
+
+
 class DiskLost(KeyedObservation, f="disk-lost", section=Section.PROCESSES, key="file"):
     """A file lost its unsynced data; with `wiped` or `damaged`, synced data too.
 

@@ -10,6 +10,8 @@ from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.cluster.disk_faults import DiskFaults
+from fencepost.model.cluster.epoch_witness import EpochWitness
+from fencepost.model.cluster.message_epochs import AUTHORITIES
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
 from fencepost.model.kernel.composition import Composer
@@ -61,6 +63,7 @@ class SimulatedCluster(DiskFaults):
         self.simulation = Simulation(seed, physics, recorder, config.takes_shortcuts)
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
+        self.network.links.witnesses = dict.fromkeys(AUTHORITIES, EpochWitness(self.simulation))
         self.recorder = recorder
         self.brokers = shape.broker_ids()
         self.client_ids = shape.client_ids()

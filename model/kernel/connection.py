@@ -234,7 +234,11 @@ class Connection(Transport):
             if entry is not None:
                 callback, context, timer = entry
                 timer[CALLBACK] = None
-                callback(response, *context)
+                witness = self.links.witnesses.get(type(response))
+                if witness is None:
+                    callback(response, *context)
+                else:
+                    witness.response(self.routes[TO_CLIENT], callback, response, context)
         elif correlation == END:
             self.sever()
             self.fail_pending()

@@ -271,6 +271,7 @@ class Disk:
         "failure",
         "files",
         "fsync_latency_us",
+        "fsyncs",
         "node_id",
         "on_failure",
         "slowdown_us",
@@ -292,6 +293,8 @@ class Disk:
         self.fsync_latency_us = fsync_latency_us
         self.dirty_expire_us = dirty_expire_us
         self.slowdown_us = 0
+        #: How many fsyncs were asked for.
+        self.fsyncs = 0
         self.failure: str | None = None
         self.failed_directories: dict[int, bool] = {}
         self.on_failure: Callable[[str], None] | None = None
@@ -327,6 +330,7 @@ class Disk:
 
         If the disk has failed, the callback never runs.
         """
+        self.fsyncs += 1
         latency_us = self.fsync_latency_us
         if self._jitter:
             latency_us += self._stream.below(latency_us + 1)

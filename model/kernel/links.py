@@ -13,6 +13,7 @@ from itertools import accumulate
 from typing import Protocol
 
 from fencepost.model.kernel.long_poll import IdlePoll
+from fencepost.model.kernel.probes import Witness
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.kernel.simulation import Simulation
 
@@ -40,6 +41,7 @@ class Links:
     cuts: link -> the number of active cuts.
     loss: link -> the probability that a packet is lost, per mille.
     extra_latency_us: link -> the latency that faults add.
+    witnesses: the type of a message -> who watches its delivery.
     """
 
     __slots__ = (
@@ -56,6 +58,7 @@ class Links:
         "loss",
         "physics",
         "scheduler",
+        "witnesses",
     )
 
     def __init__(self, simulation: Simulation) -> None:
@@ -70,6 +73,7 @@ class Links:
             )
         )
         self.jitter_bits = max(1, self.latency_us.bit_length() - 1) if simulation.physics.jitter else 0
+        self.witnesses: dict[type, Witness] = {}
         self.cuts: dict[Link, int] = {}
         self.loss: dict[Link, int] = {}
         self.extra_latency_us: dict[Link, int] = {}

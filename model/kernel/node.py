@@ -243,12 +243,16 @@ class Node(Process):
         if self.stalls is not None and self.stalls.enqueue_if_blocked(self, request, reply):
             return
         handler = self.handlers.get(type(request))
-        if handler is not None:
-            if reply.correlation >= 0 and reply.connection.alive:
-                reply.connection.unanswered[reply.correlation] = request
+        if handler is None:
+            reply.connection.refuse()
+            return
+        if reply.correlation >= 0 and reply.connection.alive:
+            reply.connection.unanswered[reply.correlation] = request
+        witness = self.network.links.witnesses.get(type(request))
+        if witness is None:
             handler(request, reply)
         else:
-            reply.connection.refuse()
+            witness.request(self.node_id, handler, request, reply)
 
     # --- recording the history ------------------------------------------------------------------------------------
 

@@ -1,8 +1,8 @@
-"""The two ways to watch a run from outside. Neither may change it.
+"""The ways to watch a run from outside. None may change it.
 
 Probes report messages, fsyncs and observations to the nemesis, so that a fault can wait for one. A run without such a
 fault has no probes, and pays one comparison for each event. `fencepost.nemesis.core.events` defines the names of the
-points. A tracer shows the debugger every callback and message.
+points. A tracer shows the debugger every callback and message. A witness records what messages do to their receivers.
 """
 
 from collections.abc import Callable, Collection
@@ -54,6 +54,18 @@ class Probes:
         for name in (content, "any"):
             if name in points:
                 self._hook(points[name], node_id, None, None)
+
+
+class Witness(Protocol):
+    """Set in `Links.witnesses`. It gets a message when its receiver reads it, and must pass it on at once."""
+
+    def request(self, node: int, handler: Callable[..., None], request: Any, reply: Any) -> None:
+        """Call `handler(request, reply)`."""
+
+    def response(
+        self, link: tuple[int, int], callback: Callable[..., None], response: Any, context: tuple[Any, ...]
+    ) -> None:
+        """Call `callback(response, *context)`. link: the sender and the receiver."""
 
 
 class Tracer(Protocol):

@@ -18,6 +18,7 @@ FOLDERS = ("model", "harness/wire/requests")
 WORLD = (
     "model/kernel/",
     "model/cluster/disk_faults.py",
+    "model/cluster/epoch_witness.py",
     "model/cluster/initial_topics/",
     "model/cluster/kraft_cluster.py",
     "model/cluster/simulated_cluster.py",

@@ -16,7 +16,7 @@ truncation can lower it, and the first fetch sets it to the leader's, which may 
 
 - A replica that lost records in a disk fault, until it has fetched them again or has left the ISR. A broker that
   registers again leaves the controller's committed ISR, unless it is the last member.
-- A replica whose deletion was requested.
+- A replica whose deletion was requested, or that has no log. NamedStateExists checks whether it must have one.
 - The offsets that a ZooKeeper-mode leader lost before it resumed its epoch, in a restart that the controller missed. A
   difference there is an expected loss, and all other offsets are compared.
 - A replica that was reassigned and is still listed by a replaced leader. Its broker has deleted the log, and starts
@@ -34,7 +34,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_YET_DUE, Cause
+from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_OBSERVED, NOT_YET_DUE, Cause
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
 from fencepost.checkers.state.shared import SharedState
@@ -270,10 +270,13 @@ class Replication(BaseChecker):
             return
         theirs, ours = partition.replica(member), partition.replica(leader.node)
         end = min(leader.high_watermark, len(ours.entries))
-        if end <= 0 or theirs.holds(ours.entries[end - 1]) or not theirs.hosted:
+        if end <= 0 or theirs.holds(ours.entries[end - 1]):
             return
         if self.state.ledger.is_exempt(partition, theirs):
             self.withdraw(rule, DELETED_TOPIC)
+            return
+        if not theirs.hosted:
+            self.withdraw(rule, NOT_OBSERVED)
             return
         if (theirs.deleted and self._is_replaced(partition, leader)) or self._is_exempt(rule, leader, theirs):
             self.withdraw(rule, NOT_YET_DUE)
@@ -359,7 +362,10 @@ class Replication(BaseChecker):
 
     def _lacks(self, partition: PartitionLedger, node: int) -> bool:
         log = partition.replica(node)
-        if not log.hosted or not partition.missing(log):
+        if not partition.missing(log):
+            return False
+        if not log.hosted:
+            self.withdraw(CANDIDATES, NOT_OBSERVED)
             return False
         if log.is_exempt_in_committed_isr():
             self.withdraw(CANDIDATES, NOT_YET_DUE)

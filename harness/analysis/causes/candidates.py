@@ -40,7 +40,7 @@ _CHANGE = 2.0
 _WEIGHTS = {
     **dict.fromkeys(ROUTINE | RECORD_TRAFFIC, 0.0),
     **dict.fromkeys(("node-stopped", "node-paused", "node-resumed", "broker-state", "zk-snapshot"), 0.0),
-    **dict.fromkeys(("request-accepted", "control-request", "controller-ready"), 0.0),
+    **dict.fromkeys(("request-accepted", "stale-obeyed", "control-request", "controller-ready"), 0.0),
     **dict.fromkeys(("stable-read", "member-epoch-sent"), 0.0),
     **dict.fromkeys(("node-started", "log-opened", "follower-start", "isr-changed"), 1.0),
     **dict.fromkeys(("raft-vote-granted", "raft-voters", "raft-snapshot-created", "raft-log-start"), 1.0),

@@ -1,0 +1,134 @@
+"""Checks fencing in general: whatever a node does, it does not do it for an epoch that it has left behind.
+
+*NoStaleAuthority.* Example: broker 2 follows orders-0 in leader epoch 5. The response to its fetch of epoch 4 arrives,
+and it truncates its log as the former leader says.
+
+*NoStaleAuthority.* The transport compares the epochs of messages between servers with those that the receiver has
+adopted: quorum, controller, broker and leader epochs. The receiver must not accept an older message, and must not
+change a role, a log, a high watermark or an ISR while it reads one. An effect that comes later, or stays in memory, is
+seen only in the response.
+
+*NoStaleAuthority.* Each write has the writer's epoch: votes and changes of the metadata log, Zab's promises and roles,
+a leader's appends, high watermarks and ISR proposals, and a coordinator's loads, offsets and transaction states.
+Quorum and Zab epochs must survive a restart, unless the disk is wiped. If the node itself reports that it has accepted
+an old epoch, the violation is one of EpochFencing.
+"""
+
+from collections.abc import Sequence
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
+from fencepost.histories.seen_epochs import QUORUM, Adoption, EpochKind, Forgetting, Scope, SeenEpochs, adopted_by
+
+STALE_AUTHORITY = Rule(
+    "NoStaleAuthority",
+    "No node or store changes its state on the authority of an older epoch than one that it has seen.",
+    "KIP-320, KIP-380, KIP-595, Zab",
+)
+
+
+class StaleAuthority(BaseChecker):
+    """Takes constant time for each event."""
+
+    name = "stale-authority"
+    claim = ClaimKind.EPOCH_FENCING
+    rules = (STALE_AUTHORITY,)
+    due = MappingProxyType({STALE_AUTHORITY: ev.RaftState | ev.HighWatermark | ev.StaleObeyed})
+    views = (View.WHOLE,)
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        self._epochs = SeenEpochs()
+
+    # --- messages ---------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_message(self, event: ev.StaleObeyed) -> None:
+        self.compared(STALE_AUTHORITY)
+        if self._is_admitted(event) or not self.is_new(event.node, event.key, event.kind, event.message_epoch):
+            return
+        about = f" for {event.key}" if event.key else ""
+        effect = "accepted" if event.effect == "accepted" else f"changed its state ({event.effect}) on"
+        self.report(
+            STALE_AUTHORITY,
+            f"At {seconds(event.time_us)} node {event.node} {effect} the {event.message} of node {event.from_} with "
+            f"{event.kind} {event.message_epoch}{about}, although it had seen {event.kind} {event.seen_epoch}",
+            event,
+            _listed(event.seen_in),
+        )
+
+    def _is_admitted(self, obeyed: ev.StaleObeyed) -> bool:
+        """Whether the node has recorded these two epochs itself, which `epoch_fencing` reports."""
+        kinds = (ev.RequestAccepted, ev.BrokerHeartbeat, ev.AlterPartition)
+        reports: Sequence[ev.Observation] = self.state.timeline.all(*kinds, node=obeyed.node)
+        epochs = obeyed.message_epoch, obeyed.seen_epoch
+        return any(_admitted(one, obeyed) == epochs for one in reports if one.error is None)
+
+    # --- stores -----------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_role(
+        self, event: ev.RaftState | ev.ZkState | ev.Promise | ev.CoordinatorLoaded | ev.TxnCoordinatorLoaded
+    ) -> None:
+        for scope, epoch in adopted_by(event):
+            self._compare(event, scope, epoch)
+
+    @handles()
+    def _on_metadata_log(self, event: ev.RaftVoteGranted | ev.RaftAppend | ev.RaftTruncate) -> None:
+        self._compare(event, QUORUM, event.leader_epoch)
+
+    @handles()
+    def _on_partition(self, event: ev.HighWatermark | ev.IsrProposed | ev.LogTruncate) -> None:
+        self._compare(event, (EpochKind.LEADER, event.key), event.leader_epoch)
+
+    @handles()
+    def _on_append(self, event: ev.LogAppend) -> None:
+        if event.role == "leader":  # a follower's append has the epoch of its records
+            self._compare(event, (EpochKind.LEADER, event.key), event.leader_epoch)
+
+    @handles()
+    def _on_coordinator(self, event: ev.OffsetsAccepted | ev.TxnStateWritten | ev.ConsumerGroupChanged) -> None:
+        self._compare(event, (EpochKind.COORDINATOR, event.partition), event.coordinator_epoch)
+
+    @handles()
+    def _learn(self, event: Adoption | Forgetting) -> None:
+        self._epochs.take(event)
+
+    def _compare(self, event: ev.Observation, scope: Scope, epoch: int) -> None:
+        self.compared(STALE_AUTHORITY)
+        seen = self._epochs.newest[event.node].get(scope)
+        if seen is not None and seen.epoch > epoch >= 0 and self.is_new(event.node, scope, seen):
+            kind, subject = scope
+            about = f" of {subject}" if subject else ""
+            self.report(
+                STALE_AUTHORITY,
+                f"At {seconds(event.time_us)} node {event.node} changed its state ({event.f}) in {kind} "
+                f"{epoch}{about}, although it had seen {kind} {seen.epoch}",
+                event,
+                _listed(seen.event),
+            )
+
+
+def _listed(index: int | None) -> list[int]:
+    return [] if index is None else [index]
+
+
+def _admitted(report: ev.Observation, obeyed: ev.StaleObeyed) -> tuple[int | None, int | None] | None:
+    """Return the request's epoch and the receiver's own, if the report has those of the obeyed message's kind."""
+    match report, obeyed.kind:
+        case ev.RequestAccepted(), EpochKind.CONTROLLER:
+            return report.controller_epoch, report.local_controller_epoch
+        case ev.RequestAccepted(), EpochKind.BROKER:
+            return report.broker_epoch, report.local_broker_epoch
+        case ev.RequestAccepted(), EpochKind.LEADER if report.key == obeyed.key:
+            return report.leader_epoch, report.local_leader_epoch
+        case ev.BrokerHeartbeat() | ev.AlterPartition(), EpochKind.BROKER:
+            return report.broker_epoch, report.current_broker_epoch
+    return None

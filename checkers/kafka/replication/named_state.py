@@ -1,0 +1,176 @@
+"""Checks that what the committed metadata names exists. The rules that compare logs say nothing about a missing one.
+
+*NamedStateExists.* Example: broker 2 obeys an old StopReplica and deletes its log of orders-0. The metadata still lists
+it as a replica and in the ISR, and no client writes to the partition.
+
+*NamedStateExists.* A broker may delete a log only if the topic is being deleted, or if the metadata removes the replica
+in the replica's leader epoch or a later one. At the end, each running broker has the log of each of its replicas, leads
+where it is the leader, and has loaded the groups and transactions of the internal partitions that it leads. Changes of
+the last second are not yet due.
+"""
+
+from collections import defaultdict
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.recovery import final_state
+from fencepost.checkers.kafka.recovery.liveness import GRACE_US
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_YET_DUE, Reason
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.metadata_view import PartitionMetadata, identity, key_of, topic_of
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.header import Header
+
+EXISTS = Rule(
+    "NamedStateExists",
+    "Every replica, leader and coordinator that the committed metadata names exists on its broker.",
+    "KIP-631",
+)
+
+#: An internal topic -> the events with which a broker begins and ceases to be the coordinator of a partition.
+_COORDINATORS: dict[str, tuple[type[ev.CoordinatorEvent], type[ev.CoordinatorEvent]]] = {
+    OFFSETS_TOPIC: (ev.CoordinatorLoaded, ev.CoordinatorUnloaded),
+    TRANSACTIONS_TOPIC: (ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded),
+}
+
+
+class NamedState(BaseChecker):
+    """Checks at the end, because a broker can act on metadata before a controller has reported it."""
+
+    name = "named-state"
+    claim = ClaimKind.METADATA_CONSISTENCY
+    rules = (EXISTS,)
+    needs = frozenset({"metadata-applied", "log-opened", "replica-stopped"})
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: partition -> each of its committed states, with the event that showed it
+        self._versions: dict[str, list[tuple[PartitionMetadata, ev.MetadataApplied]]] = defaultdict(list)
+        #: The deletions of logs whose topic nobody had asked to delete.
+        self._deletions: list[ev.ReplicaStopped] = []
+        self._has_finished = False
+
+    @property
+    def has_pending_checks(self) -> bool:
+        return self.is_applicable and not (
+            self._has_finished and self._versions.keys() >= self.state.metadata.partitions.keys()
+        )
+
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        if (changes := self.state.metadata.changes) is None:
+            return
+        for change in changes.partitions:
+            if change.after is not None:
+                self._versions[change.partition].append((change.after, event))
+
+    @handles()
+    def _on_stopped(self, event: ev.ReplicaStopped) -> None:
+        if not event.deleted:
+            return
+        self.compared(EXISTS)
+        metadata, topic_id = self.state.metadata, event.topic_id
+        requests = self.state.requests.deletions_of(topic_of(event.key), topic_id, metadata.created.get(topic_id, 0))
+        if topic_id not in metadata.removed and not requests:
+            self._deletions.append(event)
+
+    def finish(self) -> Result:
+        if self.is_applicable:
+            for deletion in self._deletions:
+                self._check_deletion(deletion)
+            if self.state.faults.end is not None:
+                self._check_final_state(self.state.faults.end)
+        self._has_finished = True
+        return super().finish()
+
+    def _check_deletion(self, deletion: ev.ReplicaStopped) -> None:
+        name, broker = identity(deletion.key, deletion.topic_id), deletion.node
+        if name not in self.state.metadata.partitions:
+            self.withdraw(EXISTS, DELETED_TOPIC)
+            return
+        versions = [
+            (state, event) for state, event in self._versions[name] if state.leader_epoch >= deletion.leader_epoch
+        ]
+        if not versions:
+            self.withdraw(EXISTS, NOT_YET_DUE)
+        elif not any(_is_leaving(state, broker) for state, _ in versions) and self.is_new(name, broker):
+            state, shown = next((one for one in reversed(versions) if one[1].index < deletion.index), versions[0])
+            self.report(
+                EXISTS,
+                f"At {seconds(deletion.time_us)} broker {broker} deleted its log of {deletion.key}, "
+                f"but {_named(state)}",
+                deletion,
+                (shown.index,),
+            )
+
+    def _check_final_state(self, end: ev.QuietEnd) -> None:
+        brokers = {int(node): final_state.read(final_state.Server, data).broker for node, data in end.nodes.items()}
+        for name, state in self.state.metadata.partitions.items():
+            for node in state.replicas:
+                broker = brokers.get(node)
+                if broker is None or _is_leaving(state, node):
+                    continue  # the rules of recovery say whether it must run, and whether the reassignment must end
+                self.compared(EXISTS)
+                lack = (
+                    self._missing_role(name, state, node) if self._has_log(name, node, broker) else "had no open log of"
+                )
+                if lack is None:
+                    continue
+                if (reason := self._why_not_due(name, node, end)) is not None:
+                    self.withdraw(EXISTS, reason)
+                elif self.is_new(name, node):
+                    message = f"At {seconds(end.time_us)} broker {node} {lack} {key_of(name)}, but {_named(state)}"
+                    self.report(EXISTS, message, end, (self._versions[name][-1][1].index,), node, key_of(name))
+
+    def _has_log(self, name: str, node: int, broker: final_state.Broker) -> bool:
+        """Whether the broker's process has opened the log and still has it. Only KRaft brokers list their files."""
+        timeline = self.state.timeline
+        events = timeline.earlier(NOW, ev.LogOpened, ev.ReplicaStopped, node=node, key=key_of(name))
+        last = next((one for one in events if identity(one.key, one.topic_id) == name), None)
+        is_open = isinstance(last, ev.LogOpened) and timeline.following(last, ev.NodeStopped) is None
+        return is_open and (broker.cache is not None or name in broker.logs)
+
+    def _missing_role(self, name: str, state: PartitionMetadata, node: int) -> str | None:
+        if node != state.leader:
+            return None
+        partition = self.state.ledger.partitions.get(name)
+        if partition is None or node not in partition.leaders or not partition.leaders[node].running:
+            return "did not lead"
+        if topic_of(name) not in _COORDINATORS:
+            return None
+        loaded, unloaded = _COORDINATORS[topic_of(name)]
+        last = self.state.timeline.last(NOW, loaded, unloaded, node=node, key=key_of(name))
+        is_loaded = isinstance(last, loaded) and self.state.timeline.following(last, ev.NodeStopped) is None
+        return None if is_loaded else "was not the coordinator of"
+
+    def _why_not_due(self, name: str, node: int, end: ev.QuietEnd) -> Reason | None:
+        if node in self.state.faults.failed or not self.state.metadata.is_unfenced(node):
+            return NODE_MISSING
+        if self.state.is_deletion_requested(name):
+            return DELETED_TOPIC
+        changed_us = max(self._versions[name][-1][1].time_us, self.state.faults.healthy_since([node]))
+        if changed_us > end.time_us - GRACE_US:
+            return NOT_YET_DUE
+        survivors = Survivors(self.header, self.state)
+        return survivors.no_majority().reason or (
+            survivors.unavailable(key_of(name)).reason if topic_of(name) in _COORDINATORS else None
+        )
+
+
+def _is_leaving(state: PartitionMetadata, broker: int) -> bool:
+    """In ZooKeeper mode, a reassignment deletes an old replica after it has left the ISR, and before it is unlisted."""
+    return broker not in state.replicas or (broker in state.removing and broker not in state.isr)
+
+
+def _named(state: PartitionMetadata) -> str:
+    return (
+        f"the committed metadata has the replicas {list(state.replicas)}, the ISR {list(state.isr)} and the leader "
+        f"{state.leader} in epoch {state.leader_epoch}"
+    )

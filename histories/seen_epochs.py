@@ -1,0 +1,115 @@
+"""The newest epochs that each node has adopted, according to the history and not to the node's own variables.
+
+The transport of the simulation compares each message with them, and the checkers each change of state.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import NamedTuple
+
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+
+
+class EpochKind(StrEnum):
+    """A kind of epoch, as messages name it."""
+
+    QUORUM = "quorum epoch"
+    ZAB = "Zab epoch"
+    CONTROLLER = "controller epoch"
+    BROKER = "broker epoch"
+    LEADER = "leader epoch"
+    COORDINATOR = "coordinator epoch"
+
+
+#: Epochs of one scope can be compared. The second part is the partition or the broker's id, if the kind has one.
+#: A broker's own epoch has no id.
+Scope = tuple[EpochKind, str]
+QUORUM: Scope = (EpochKind.QUORUM, "")
+ZAB: Scope = (EpochKind.ZAB, "")
+CONTROLLER: Scope = (EpochKind.CONTROLLER, "")
+
+#: The files that keep an epoch across a restart.
+_FILES = {"quorum-state": QUORUM, "zookeeper-accepted-epoch": ZAB, "zookeeper-current-epoch": ZAB}
+
+#: The events with which a node adopts an epoch, and those with which it may forget one.
+Adoption = (
+    ev.RaftState
+    | ev.ZkState
+    | ev.Promise
+    | ev.LeaderStart
+    | ev.FollowerStart
+    | ev.CoordinatorLoaded
+    | ev.TxnCoordinatorLoaded
+    | ev.BrokerRegistered
+    | ev.BrokerList
+    | ev.MetadataApplied
+)
+Forgetting = ev.NodeStopped | ev.DiskLost | ev.ReplicaStopped
+
+
+class Seen(NamedTuple):
+    """An epoch that a node has adopted.
+
+    event: the index of the event that shows it, if one does.
+    topic_id: of a leader epoch's partition.
+    """
+
+    epoch: int
+    event: int | None = None
+    topic_id: str | None = None
+
+
+class SeenEpochs:
+    """Follows a history. newest: by node and scope."""
+
+    def __init__(self) -> None:
+        self.newest: dict[int, dict[Scope, Seen]] = defaultdict(dict)
+
+    def adopt(self, node: int, scope: Scope, seen: Seen) -> None:
+        """Note an epoch, unless the node has a newer one."""
+        known = self.newest[node].get(scope)
+        if known is None or seen.epoch > known.epoch or seen.topic_id != known.topic_id:
+            self.newest[node][scope] = seen
+
+    def take(self, event: Adoption | Forgetting) -> None:
+        """Learn from the next such event."""
+        own = self.newest[event.node]
+        if isinstance(event, ev.NodeStopped):
+            self.newest[event.node] = {scope: own[scope] for scope in _FILES.values() if scope in own}
+        elif isinstance(event, ev.DiskLost):
+            if event.wiped and event.key in _FILES:
+                own.pop(_FILES[event.key], None)
+        elif isinstance(event, ev.ReplicaStopped):
+            leader = own.get((EpochKind.LEADER, event.key))
+            if leader is not None and leader.topic_id == event.topic_id:
+                del own[EpochKind.LEADER, event.key]
+                own.pop((EpochKind.COORDINATOR, event.key), None)
+        else:
+            topic_id = event.topic_id if isinstance(event, ev.ReplicaEvent) else None
+            for scope, epoch in adopted_by(event):
+                self.adopt(event.node, scope, Seen(epoch, event.index, topic_id))
+
+
+def adopted_by(event: Event) -> Iterator[tuple[Scope, int]]:
+    """Yield the epochs that a node adopts with this event."""
+    match event:
+        case ev.MetadataApplied():
+            for _, kind, fields in event.records:
+                if kind == "RegisterBrokerRecord":
+                    yield (EpochKind.BROKER, str(fields["broker_id"])), fields["broker_epoch"]
+        case ev.RaftState():
+            yield QUORUM, event.leader_epoch
+        case ev.LeaderStart() | ev.FollowerStart():
+            yield (EpochKind.LEADER, event.key), event.leader_epoch
+        case ev.ZkState() if event.state != "looking":
+            yield ZAB, event.current_epoch
+        case ev.Promise(what="accepted epoch" | "current epoch"):
+            yield ZAB, event.promised
+        case ev.CoordinatorLoaded() | ev.TxnCoordinatorLoaded():
+            yield (EpochKind.COORDINATOR, event.key), event.coordinator_epoch
+        case ev.BrokerRegistered():
+            yield (EpochKind.BROKER, ""), event.broker_epoch
+        case ev.BrokerList():
+            yield from (((EpochKind.BROKER, str(broker)), epoch) for broker, epoch in event.brokers)

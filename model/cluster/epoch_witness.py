@@ -1,0 +1,140 @@
+"""Records each message with an old epoch that its receiver obeys.
+
+This happens in the transport, outside the receiver, so a mistake in a node's own checks cannot hide it. A node obeys a
+message if it accepts it in its response, or if it changes its state or syncs a file while it handles it.
+"""
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NamedTuple, get_args
+
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.seen_epochs import CONTROLLER, Adoption, EpochKind, Forgetting, Scope, Seen, SeenEpochs
+from fencepost.model.cluster.message_epochs import AUTHORITIES, ControlRequest, is_accepted
+from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.simulation import Simulation
+
+_FOLLOWED = frozenset(get_args(Adoption | Forgetting))
+_CONTROL = frozenset(get_args(ControlRequest))
+_CHANGE = (
+    ev.RaftState
+    | ev.RaftVoteGranted
+    | ev.RaftAppend
+    | ev.RaftTruncate
+    | ev.RaftHighWatermark
+    | ev.RaftFetch
+    | ev.RaftSnapshotLoaded
+    | ev.LogPosition
+    | ev.LogAppend
+    | ev.HighWatermark
+    | ev.IsrEvent
+    | ev.ReplicaStopped
+)
+
+
+class _Stale(NamedTuple):
+    """An epoch of a message, and the newer one that its receiver had when it read the message."""
+
+    scope: Scope
+    epoch: int
+    seen: Seen
+
+
+class _Delivery(NamedTuple):
+    """A message that a node has read. stale: its old epochs that the node has not obeyed so far."""
+
+    node: int
+    sender: int
+    message: Any
+    stale: list[_Stale]
+
+
+class _WatchedReply(Reply):
+    __slots__ = ("_on_response",)
+
+    def __init__(self, inner: Reply, on_response: Callable[[Any], None]) -> None:
+        super().__init__(inner.connection, inner.correlation)
+        self._on_response = on_response
+
+    def send(self, response: Any) -> None:
+        self._on_response(response)
+        super().send(response)
+
+
+class EpochWitness:
+    """Implements `kernel.probes.Witness`."""
+
+    def __init__(self, simulation: Simulation) -> None:
+        self._simulation = simulation
+        self._seen = SeenEpochs()
+        self._events_read = 0
+
+    def request(self, node: int, handler: Callable[..., None], request: Any, reply: Reply) -> None:
+        stale = self._stale_epochs(node, request)
+        if stale or type(request) in _CONTROL:
+            delivery = _Delivery(node, reply.peer, request, stale)
+            self._watch(delivery, handler, _WatchedReply(reply, partial(self._on_response, delivery)))
+        else:
+            handler(request, reply)
+
+    def response(
+        self, link: tuple[int, int], callback: Callable[..., None], response: Any, context: tuple[Any, ...]
+    ) -> None:
+        sender, node = link
+        if stale := self._stale_epochs(node, response):
+            self._watch(_Delivery(node, sender, response, stale), callback, *context)
+        else:
+            callback(response, *context)
+
+    def _stale_epochs(self, node: int, message: Any) -> list[_Stale]:
+        events: list[Any] = self._simulation.recorder.events
+        if len(events) > self._events_read:
+            for event in events[self._events_read :]:
+                if type(event) in _FOLLOWED:
+                    self._seen.take(event)
+            self._events_read = len(events)
+        newest, stale = self._seen.newest[node], []
+        for scope, epoch, topic_id in AUTHORITIES[type(message)](message):
+            seen = newest.get(scope)
+            if seen is not None and seen.epoch > epoch >= 0 and topic_id in (None, seen.topic_id):
+                stale.append(_Stale(scope, epoch, seen))
+        return stale
+
+    def _watch(self, delivery: _Delivery, handler: Callable[..., None], *arguments: Any) -> None:
+        events, disk = self._simulation.recorder.events, self._simulation.disk(delivery.node)
+        first, fsyncs = len(events), disk.fsyncs
+        handler(delivery.message, *arguments)
+        for stale in list(delivery.stale):
+            kind, partition = stale.scope
+            # The other partitions of the message may have current epochs.
+            is_whole = kind != EpochKind.LEADER
+            changes = [one for one in events[first:] if isinstance(one, _CHANGE) and one.node == delivery.node]
+            change = next((one for one in changes if is_whole or one.key == partition), None)
+            if change is not None:
+                self._record(delivery, stale, change.f)
+            elif is_whole and disk.fsyncs > fsyncs:
+                self._record(delivery, stale, "fsync")
+
+    def _on_response(self, delivery: _Delivery, response: Any) -> None:
+        for stale in list(delivery.stale):
+            if is_accepted(response, stale.scope):
+                self._record(delivery, stale, "accepted")
+        if type(delivery.message) in _CONTROL and is_accepted(response, CONTROLLER):
+            self._seen.adopt(delivery.node, CONTROLLER, Seen(delivery.message.controller_epoch))
+
+    def _record(self, delivery: _Delivery, stale: _Stale, effect: str) -> None:
+        delivery.stale.remove(stale)
+        kind, subject = stale.scope
+        value = {
+            "message": type(delivery.message).__name__,
+            "from": delivery.sender,
+            "kind": kind.value,
+            "effect": effect,
+            "seen_in": stale.seen.event,
+        }
+        key = subject if kind == EpochKind.LEADER else None
+        epochs = {"message_epoch": stale.epoch, "seen_epoch": stale.seen.epoch}
+        simulation = self._simulation
+        simulation.recorder.observe(
+            simulation.scheduler.now_us, "stale-obeyed", delivery.node, key, value, None, epochs
+        )

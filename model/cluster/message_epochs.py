@@ -1,0 +1,78 @@
+"""On whose authority each message between servers comes, and which response shows that the receiver has obeyed it."""
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from fencepost.histories.seen_epochs import CONTROLLER, QUORUM, EpochKind, Scope
+from fencepost.model.protocol import controller, data, errors, raft, zk_controller
+
+#: An epoch of a message: its scope, its value, and the id of the topic if the message has one.
+Authority = tuple[Scope, int, str | None]
+ControlRequest = (
+    zk_controller.LeaderAndIsrRequest | zk_controller.UpdateMetadataRequest | zk_controller.StopReplicaRequest
+)
+_LEADER = EpochKind.LEADER
+
+
+def _of_quorum(field: str) -> Callable[[Any], Sequence[Authority]]:
+    return lambda message: ((QUORUM, getattr(message, field), None),)
+
+
+def _of_sender(request: Any) -> Sequence[Authority]:
+    return (((EpochKind.BROKER, str(request.broker_id)), request.broker_epoch, None),)
+
+
+def _of_controller(request: ControlRequest) -> list[Authority]:
+    """In a migration, the quorum knows the receiver by another broker epoch than ZooKeeper does."""
+    epochs: list[Authority] = [(CONTROLLER, request.controller_epoch, None)]
+    if not request.is_kraft_controller:
+        epochs.append(((EpochKind.BROKER, ""), request.broker_epoch, None))
+    return epochs
+
+
+def _of_roles(request: zk_controller.LeaderAndIsrRequest | zk_controller.StopReplicaRequest) -> Sequence[Authority]:
+    return _of_controller(request) + [
+        ((_LEADER, f"{state.topic}-{state.partition}"), state.leader_epoch, getattr(state, "topic_id", None))
+        for state in request.partitions
+    ]
+
+
+def _of_fetch(request: data.FollowerFetchRequest) -> Sequence[Authority]:
+    return [((_LEADER, part.name), part.current_leader_epoch, part.topic_id) for part in request.partitions]
+
+
+def _of_fetched(response: data.FollowerFetchResponse) -> Sequence[Authority]:
+    return [((_LEADER, part.name), part.current_leader_epoch, part.topic_id) for part, _ in response.partitions]
+
+
+#: By the type of a message. A negative epoch was not sent.
+AUTHORITIES: dict[type, Callable[[Any], Sequence[Authority]]] = {
+    raft.VoteRequest: _of_quorum("candidate_epoch"),
+    raft.VoteResponse: _of_quorum("leader_epoch"),
+    raft.BeginQuorumEpochRequest: _of_quorum("leader_epoch"),
+    raft.EndQuorumEpochRequest: _of_quorum("leader_epoch"),
+    raft.QuorumEpochResponse: _of_quorum("leader_epoch"),
+    raft.RaftFetchRequest: _of_quorum("current_leader_epoch"),
+    raft.RaftFetchResponse: _of_quorum("leader_epoch"),
+    raft.FetchSnapshotRequest: _of_quorum("current_leader_epoch"),
+    raft.FetchSnapshotResponse: _of_quorum("leader_epoch"),
+    raft.UpdateVoterRequest: _of_quorum("current_leader_epoch"),
+    controller.BrokerHeartbeatRequest: _of_sender,
+    controller.AlterPartitionRequest: _of_sender,
+    controller.AllocateProducerIdsRequest: _of_sender,
+    zk_controller.ControlledShutdownRequest: _of_sender,
+    zk_controller.UpdateMetadataRequest: _of_controller,
+    zk_controller.LeaderAndIsrRequest: _of_roles,
+    zk_controller.StopReplicaRequest: _of_roles,
+    data.FollowerFetchRequest: _of_fetch,
+    data.FollowerFetchResponse: _of_fetched,
+}
+
+
+def is_accepted(response: Any, scope: Scope) -> bool:
+    """Return whether a response accepts the part of its request that has an epoch of this scope."""
+    _, partition = scope
+    if isinstance(response, data.FollowerFetchResponse):
+        return any(part.name == partition and answer.error is None for part, answer in response.partitions)
+    refused = [f"{topic}-{index}" for (topic, index), _ in getattr(response, "partition_errors", ())]
+    return response.error in (None, errors.NEW_LEADER_ELECTED) and partition not in refused

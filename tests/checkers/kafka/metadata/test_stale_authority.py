@@ -1,0 +1,123 @@
+"""A node that obeys an old epoch is caught, even if it reports nothing itself."""
+
+from functools import partial
+
+import pytest
+from checked_history import broken_rules
+from partition_history import KEY, PartitionHistory
+from written_history import WrittenHistory
+
+from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories import vocabulary as ev
+from fencepost.model.protocol import data, raft
+from fencepost.model.protocol import zk_controller as control
+from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.zk_broker.control_requests import ControlRequests
+from fencepost.model.zk_controller.broker_events import BrokerEvents
+
+STALE = ["NoStaleAuthority"]
+
+
+def after_a_failover(mode):
+    """Broker 2 has left leader epoch 0 of orders-0 behind."""
+    topic = {"key": "orders", "partitions": 1, "replication_factor": 3, "configs": {}, "retry": True}
+    execution = Execution(
+        RunSpec(
+            1,
+            mode,
+            assignments={"orders": [[1, 3, 2]]},
+            workload=[{"at_us": 1_000_000, "client": 0, "f": "create-topic", **topic}],
+            faults=[{"kind": "shutdown", "at": "2s", "duration": "9s", "target": "node 1"}],
+        )
+    )
+    execution.run_until(4_000_000)
+    return execution
+
+
+def controller_of(execution):
+    return [event for event in execution.recorder.events if isinstance(event, ev.ControllerClaimed)][-1]
+
+
+def end_of_an_old_epoch(claim):
+    return 101 if claim.node != 101 else 102, raft.EndQuorumEpochRequest(claim.node, 0, ())
+
+
+def metadata_of_a_deposed_controller(claim):
+    return 2, control.UpdateMetadataRequest(1, 0, -1, (), (2, 3))
+
+
+def metadata_for_a_former_process(claim):
+    return 2, control.UpdateMetadataRequest(claim.node, claim.controller_epoch, 1, (), (2, 3))
+
+
+def stop_of_an_old_replica(claim):
+    state = control.StopReplicaState("orders", 0, 0, delete_partition=False)
+    return 2, control.StopReplicaRequest(claim.node, claim.controller_epoch, -1, (state,))
+
+
+def shutdown_of_a_former_process(claim):
+    return claim.node, control.ControlledShutdownRequest(2, 1)
+
+
+@pytest.mark.parametrize("is_checked", [True, False])
+@pytest.mark.parametrize(
+    ("mode", "message", "component", "check"),
+    [
+        ("kraft", end_of_an_old_epoch, RaftReplica, "is_stale_epoch"),
+        ("zk", metadata_of_a_deposed_controller, ControlRequests, "is_stale_update_metadata"),
+        ("zk", metadata_for_a_former_process, ControlRequests, "is_stale_broker_epoch"),
+        ("zk", stop_of_an_old_replica, ControlRequests, "is_stale_stop"),
+        ("zk", shutdown_of_a_former_process, BrokerEvents, "is_stale_shutdown"),
+    ],
+)
+def test_a_request_with_an_old_epoch_must_be_refused(monkeypatch, mode, message, component, check, is_checked):
+    execution, responses = after_a_failover(mode), []
+    monkeypatch.setattr(ControlRequests, "_observe_accepted", lambda *_: None)
+    if not is_checked:
+        monkeypatch.setattr(component, check, lambda *_: False)
+    receiver, request = message(controller_of(execution))
+    execution.cluster.clients[0].request(receiver, "late", request, 1_000_000, responses.append)
+    execution.run_until(4_100_000)
+    assert responses != [None]
+    assert len(responses) == 1
+    assert broken_rules(execution.header, execution.recorder.events, StaleAuthority) == ([] if is_checked else STALE)
+
+
+@pytest.mark.parametrize(("changed", "rules"), [(KEY, STALE), ("audit-0", [])])
+def test_a_response_of_an_old_epoch_must_not_change_its_partition(changed, rules):
+    execution = after_a_failover("kraft")
+    follower, former_leader = (execution.cluster.servers[node] for node in (2, 3))
+    fetch = data.FetchRequest("orders", 0, None, 2, -1, 0, 0, -1, 0, 0, 1)
+    response = data.FollowerFetchResponse(((fetch, data.FetchResponse(None)),))
+    former_leader.handlers[str] = lambda _, reply: reply.send(response)
+    change = partial(
+        follower.observe, "high-watermark", changed, {"topic_id": "t", "high_watermark": 0}, leader_epoch=9
+    )
+    follower.request(3, "late", "fetch", 1_000_000, lambda _: change())
+    execution.run_until(4_100_000)
+    assert broken_rules(execution.header, execution.recorder.events, StaleAuthority) == rules
+
+
+@pytest.mark.parametrize(("is_wiped", "rules"), [(False, STALE), (True, [])])
+@pytest.mark.parametrize("file", ["quorum-state", "zookeeper-accepted-epoch"])
+def test_the_epoch_of_a_consensus_protocol_outlasts_a_restart(file, is_wiped, rules):
+    history = WrittenHistory()
+    for epoch in (5, 4):
+        if file == "quorum-state":
+            history.state(1, "follower", epoch, leader=2)
+        else:
+            history.observe("promise", 1, {"what": "accepted epoch", "promised": epoch, "durable": epoch})
+        history.lose_power(1, file, wiped=is_wiped)
+    assert broken_rules(history.header, history.recorder.events, StaleAuthority) == rules
+
+
+@pytest.mark.parametrize(("epoch", "rules"), [(2, []), (1, STALE * 2)])
+def test_a_leader_and_a_coordinator_write_in_their_newest_epoch(epoch, rules):
+    history = PartitionHistory()
+    history.leads(1, 2, (1, 2, 3))
+    history.observe("coordinator-loaded", 1, KEY, {}, coordinator_epoch=2)
+    history.writes(1, epoch, "a", role="leader")
+    history.observe("offset-commit-accepted", 1, "billing", {"partition": KEY}, coordinator_epoch=epoch)
+    assert broken_rules(history.header, history.events, StaleAuthority) == rules
