@@ -13,7 +13,7 @@ import sys
 import time
 from collections.abc import Sequence
 
-from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
@@ -62,8 +62,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
         parser.error("--seconds must be 1 to 500, and --runs more than 0")
 
     def plan_of(records: int) -> Plan:
-        command = Command([sys.executable, "-c", _APPLICATION, str(records)], None)
-        return in_virtual_time(Plan(command, real_time.perform, {"topics": ["orders:2"]}))
+        command = [sys.executable, "-c", _APPLICATION, str(records)]
+        return in_virtual_time(Plan(describe({"command": command, "topics": ["orders:2"]}), real_time.perform))
 
     plan_of(1).run(Run("benchmark", 0), NO_PROGRESS)
     plan, before, virtual_s = plan_of(_PER_SECOND * options.seconds), _cpu_s(), 0.0

@@ -14,10 +14,12 @@ def render() -> str:
         "## Faults for an instance",
         "In real time, `kill`, `shutdown` and `pause` signal the process group of your command. That holds for "
         "scenarios, schedule files and random faults. It reaches the children of a shell or of `nohup`, but not a "
-        "client behind `setsid` or `docker run`, or a daemon. The run is UNKNOWN if:",
+        "client behind `setsid` or `docker run`, or a daemon. Those need "
+        "[commands of their own](deployment-file.md#containers). The run is UNKNOWN if:",
         "- a connection of the instance stays open after a kill, or after a `shutdown` has ended;\n"
         "- the client whose request triggered a scenario's kill goes on with the same member or producer id;\n"
-        "- a process outside the group holds a connection during a pause;\n"
+        "- a process outside the group holds a connection during a pause; with a `pause` command, it must "
+        "be stopped or frozen, or at least silent if its process is hidden from you;\n"
         "- the instance ignores SIGTERM, and the run ends before the `shutdown` does;\n"
         "- the instance has no process, or never connects. A random fault then only gets a note, if another one "
         "had an effect;\n"

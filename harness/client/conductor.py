@@ -46,6 +46,8 @@ class Conductor:
         self, execution: WireExecution, course: Course, facts: ClientFacts, translator: Translator, seed: int
     ) -> None:
         self._execution, self._translator = execution, translator
+        #: The roles whose stall has ended the run.
+        self.stalled: list[Role] = []
         self._healed_us: list[int] = []
         self._serving: list[tuple[int, bool]] = []
         # What the partitions allow now, before any fault.
@@ -125,7 +127,8 @@ class Conductor:
         when = "after the faults" if period.outage is None else f"while broker {period.outage.node} is down"
         self.words = f"waiting for the {behind[0].role} to go on {when}" if behind else "the driver works"
         is_late = period.end_us - period.start_us >= limit_us(reports.wire)
-        if any(one.stall is not None or (is_late and not one.waits) for one in behind):
+        self.stalled = [one.role for one in behind if one.stall is not None or (is_late and not one.waits)]
+        if self.stalled:
             return True
         if behind or not has_worked:
             return False

@@ -2,13 +2,14 @@
 
 import json
 import sys
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 
-from fencepost.harness.application.cluster.live_cluster import WATCH_S, LiveCluster
-from fencepost.harness.application.processes.instances import Command
-from fencepost.harness.application.processes.output_tail import PASSWORDS, printed_forms
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.cluster.watch import WATCH_S
+from fencepost.harness.application.processes.command import Command
+from fencepost.harness.application.processes.output_tail import hiding
 from fencepost.harness.client.jobs import Job, describing_job, jobs_of
 from fencepost.harness.client.protocol import Library, Line, ProtocolError
 
@@ -36,16 +37,9 @@ def secrets_in(properties: Mapping[str, str]) -> list[str]:
     return [value for name, value in properties.items() if value and any(one in name.lower() for one in _SECRET_NAMES)]
 
 
-@contextmanager
-def hiding_secrets(properties: Mapping[str, str]) -> Iterator[None]:
+def hiding_secrets(properties: Mapping[str, str]) -> AbstractContextManager[None]:
     """Keep these properties' secrets out of what is kept of a driver's output, as those of `--user` are."""
-    forms = [form for secret in secrets_in(properties) for form in printed_forms(secret)]
-    PASSWORDS.extend(forms)
-    try:
-        yield
-    finally:
-        for form in forms:
-            PASSWORDS.remove(form)
+    return hiding(secrets_in(properties))
 
 
 def describe(words: Sequence[str], properties: Mapping[str, str], limit_s: float = _DESCRIBE_S) -> Library:

@@ -9,10 +9,11 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES, Role
+from fencepost.harness.application.cluster.feeder import Feeder
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.feed import Feeder
-from fencepost.harness.application.running.plan import Feed, Plan, Run
+from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.client.driver import environments, hiding_secrets, secrets_in
@@ -34,7 +35,9 @@ CLUSTER = {
     "pipelines": [f"{INPUT}:{OUTPUT}", f"{FED}:{PRODUCED}"],
 }
 #: How often a pipeline may give up in one run.
-RESTARTS = 1000
+_RESTARTS = 1000
+#: A driver has nothing to drain.
+_GRACE_US = 10_000_000
 _FEEDS = {Role.CONSUMER: Feed(FED, 3), Role.PIPELINE: Feed(INPUT, 3)}
 _NUMBER = re.compile(r"\d[\d.,]*")
 _LOOK_S = 0.5
@@ -47,6 +50,7 @@ class ClientPlan(Plan):
     """library: as the driver has described it. properties: the user's, for its clients."""
 
     library: Library
+    is_aimed: bool = False
     properties: Mapping[str, str] = field(default_factory=dict)
 
     def jobs(self, run: Run) -> list[Job]:
@@ -117,16 +121,17 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
         translator = Translator(execution.wire_spec.contents, secrets_in(plan.properties))
         facts = ClientFacts(name, version, roles, unsupported, has_faults=run.name != NO_FAULTS)
         conductor, transcript = Conductor(execution, cluster.course, facts, translator, run.seed), Transcript(execution)
-        end_us = execution.cluster.now_us + plan.timeout_us
+        end_us = execution.cluster.now_us + plan.deployment.timeout_us
 
     def hear(instance: int, lines: list[bytes]) -> None:
         with server.locked():
             conductor.hear(instance, lines)
 
+    command = plan.deployment.services[0].command._replace(output=None, restarts=_RESTARTS, grace_us=_GRACE_US)
     supervisor = cluster.supervise(
-        plan.command._replace(variables=environments(jobs), listener=hear, on_exit=conductor.note_exit)
+        command._replace(variables=environments(jobs), listener=hear, on_exit=conductor.note_exit)
     )
-    with Feeder(server, [feed for role, feed in _FEEDS.items() if role in roles], plan.timeout_us) as feeder:
+    with Feeder(server, [feed for role, feed in _FEEDS.items() if role in roles], plan.deployment.timeout_us) as feeder:
         is_over = is_late = False
         while not (is_over or is_late):
             has_ended = supervisor.wait(_LOOK_S) or server.error is not None or feeder.failure is not None
@@ -134,7 +139,8 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
             with server.locked() as execution:
                 is_over, is_late = conductor.look() or has_ended, execution.cluster.now_us > end_us
             watch.at(0, conductor.words)
-    late = f"the run had not ended after {duration(plan.timeout_us)} ({conductor.words}); raise --timeout"
+    late = f"the run had not ended after {duration(plan.deployment.timeout_us)} ({conductor.words}); raise --timeout"
+    cluster.course.stuck = [index for index, role in enumerate(roles) if role in conductor.stalled]
     reasons = (conductor.shortfall, feeder.failure) if is_over else (late,)
     cluster.course.gaps += [Gap(GapKind.UNFINISHED, why) for why in reasons if why]
     if server.lag.skipped_us > _HOPELESS_LAG_US:

@@ -18,11 +18,11 @@ _MARKER = (
     "properties={}, topic_config={}, profile='campaign'): configure the `cluster` fixture; one test for each seed."
 )
 _LIVE_MARKER = (
-    "live_cluster(topics, schedule=None, seed=1, brokers=3, pipelines=(), key='key', allow=(), ...): configure the "
+    "live_cluster(topics, config=None, schedule=None, seed=1, pipelines=(), key='key', allow=(), ...): configure the "
     "`live_cluster` fixture, with the arguments of fencepost.testing.LiveCluster."
 )
 _VIRTUAL_MARKER = (
-    "virtual_cluster(topics, seed=1, brokers=3, instances=1, pipelines=(), allow=(), timeout='10m', ...): configure "
+    "virtual_cluster(topics, config=None, seed=1, instances=1, pipelines=(), allow=(), timeout='10m', ...): configure "
     "the `virtual_cluster` fixture, with the arguments of fencepost.testing.LiveCluster."
 )
 

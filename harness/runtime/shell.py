@@ -50,6 +50,8 @@ class ShellCommand:
 
     option: str
     text: str = field(repr=False)
+    #: Where `run` runs it; None for the current directory.
+    directory: str | None = None
 
     def __post_init__(self) -> None:
         if not self.text.strip():
@@ -94,6 +96,7 @@ class ShellCommand:
                 process = subprocess.Popen(
                     self.words(values),
                     env=environment,
+                    cwd=self.directory,
                     stdin=subprocess.DEVNULL,
                     stdout=stdout,
                     stderr=stdout if merges_output else stderr,

@@ -59,10 +59,10 @@ def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
 
 
 def add_details(screen: Screen, details: Iterable[str]) -> None:
-    """Add the details of an application's failure. Each is "label: line"; all but `keys` are a program's output."""
+    """Add the details of an application's failure. Each is "label: line"; most labels have a program's output."""
     by_label: dict[str, list[str]] = {}
     for detail in details:
         label, _, line = detail.partition(": ")
         by_label.setdefault(label, []).append(line)
     for label, lines in by_label.items():
-        (screen.listed if label == "keys" else screen.quote)(label, lines, IMPORTANT + 0.9)
+        (screen.listed if label in ("keys", "stack") else screen.quote)(label, lines, IMPORTANT + 0.9)

@@ -1,13 +1,14 @@
 """`LiveCluster` in virtual time: the same faults, checks and verdict, with the application inside the simulation."""
 
 import contextlib
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, Self
 
-from fencepost.harness.application.cluster.live_cluster import LiveCluster
-from fencepost.harness.application.deployment.security import read_users
-from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.cluster.live_cluster import DeployedCluster
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.runs.output_lines import write_lines
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -24,23 +25,30 @@ KNOWN_SALT = "virtual time"
 _MOST_UNHANDLED = 3
 
 
-class VirtualCluster(LiveCluster):
+class VirtualCluster(DeployedCluster):
     """prepared: what it begins with, or None. salt: the key of the hashes in the history.
 
-    The other arguments are those of `LiveCluster`. observed: what the processes have done so far.
+    The other arguments are those of `DeployedCluster`. observed: what the processes have done so far.
     """
 
     server: VirtualServer
 
     def __init__(
-        self, launcher: Launcher, prepared: Prepared | None = None, salt: str = KNOWN_SALT, **arguments: Any
+        self,
+        launcher: Launcher,
+        deployment: Deployment,
+        prepared: Prepared | None = None,
+        salt: str = KNOWN_SALT,
+        **arguments: Any,
     ) -> None:
-        if arguments.get("tls") or arguments.get("client_certs") or read_users(arguments.get("users", ())).names:
+        for command in filter(None, (service.after_ready for service in deployment.services)):
+            raise InputError(f"{command.option} cannot reach a service in virtual time; use setup, or real time")
+        if deployment.cluster.tls or deployment.cluster.client_certs or deployment.cluster.users.names:
             raise InputError("--tls, --client-certs and --user are not simulated in virtual time; use real time")
         self._launcher, self._prepared, self._salt = launcher, prepared or Prepared(), salt
         self._started: list[VirtualSupervisor] = []
         self.observed = Observed()
-        super().__init__(**arguments)
+        super().__init__(deployment, **arguments)
         self.course.is_virtual = True
         self.course.files[OUTPUT] = partial(write_lines, self.observed.lines)
 
@@ -57,7 +65,7 @@ class VirtualCluster(LiveCluster):
             supervisor.kill()
         super().__exit__(error_type, *details)
 
-    def new_supervisor(self, command: Command, instances: int) -> VirtualSupervisor:
+    def new_supervisor(self, command: Command, instances: Sequence[int]) -> VirtualSupervisor:
         supervisor = VirtualSupervisor(self.server, command, instances, self.variables, self._launcher, self.observed)
         self._started.append(supervisor)
         return supervisor

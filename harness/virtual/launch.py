@@ -44,6 +44,18 @@ class Descriptors(NamedTuple):
     stderr: int
 
 
+class Invocation(NamedTuple):
+    """What to start.
+
+    directory: where; None for our own.
+    environment: the user's variables. Python reads some at its start, so a fork server needs them too.
+    """
+
+    words: tuple[str, ...]
+    directory: str | None = None
+    environment: tuple[tuple[str, str], ...] = ()
+
+
 class Child(NamedTuple):
     """pid: also the id of its process group. wait: waits for its end, and returns its exit code or minus its signal."""
 
@@ -68,38 +80,37 @@ def why_not_python(words: Sequence[str]) -> Obstacle | None:
     return Obstacle(f"a program that is not Python ({name})") if is_program else None
 
 
-def boot_variables(task: Mapping[str, object]) -> dict[str, str]:
+def boot_variables(task: Mapping[str, object], environment: Mapping[str, str] = os.environ) -> dict[str, str]:
     """Return the environment variables that make Python do this task of `guest.start.boot`."""
     return {
         VARIABLE: json.dumps(task),
-        "PYTHONPATH": os.pathsep.join(filter(None, (_BOOT, os.environ.get("PYTHONPATH")))),
+        "PYTHONPATH": os.pathsep.join(filter(None, (_BOOT, environment.get("PYTHONPATH")))),
         "PYTHONHASHSEED": "0",
     }
 
 
 def launch_command(
-    words: Sequence[str], libraries: Sequence[str], variables: Mapping[str, str], files: Descriptors
+    program: Invocation, libraries: Sequence[str], variables: Mapping[str, str], files: Descriptors
 ) -> Child:
     """A `Launch` of a command. libraries: what a fork server imports."""
-    if not _is_python(words[0]):
-        return launch_directly(words, False, variables, files)
-    if os.path.basename(words[0]) == "faststream":
+    if not _is_python(program.words[0]):
+        return launch_directly(program, False, variables, files)
+    if os.path.basename(program.words[0]) == "faststream":
         libraries = [*libraries, "faststream.cli"]
-    key = (threading.get_ident(), os.getcwd(), tuple(words), tuple(libraries), tuple(os.environ.items()))
+    key = (threading.get_ident(), os.getcwd(), program, tuple(libraries), tuple(os.environ.items()))
     server = _fork_servers.pop(key, None)
     if server is None or server.has_ended:
-        server = _ForkServer(words, libraries)
+        server = _ForkServer(program, libraries)
     _fork_servers[key] = server
-    return server.fork(variables, files)
+    return server.fork(_without_path(variables), files)
 
 
-def launch_directly(
-    words: Sequence[str], has_terminal: bool, variables: Mapping[str, str], files: Descriptors
-) -> Child:
+def launch_directly(program: Invocation, has_terminal: bool, variables: Mapping[str, str], files: Descriptors) -> Child:
     """A `Launch` without a fork server. has_terminal: it uses our own input and output, for a debugger."""
     process = _start(
-        words,
-        {**variables, **boot_variables({"channel": files.channel, "stack": files.stack})},
+        program,
+        variables,
+        {"channel": files.channel, "stack": files.stack},
         pass_fds=(files.channel, files.stack),
         **({} if has_terminal else {"stdin": subprocess.DEVNULL, "stdout": files.stdout, "stderr": files.stderr}),
         start_new_session=not has_terminal,
@@ -120,15 +131,16 @@ atexit.register(close_fork_servers)
 class _ForkServer:
     """It ends when its channel does, so it cannot outlive us."""
 
-    def __init__(self, words: Sequence[str], libraries: Sequence[str]) -> None:
-        self._name = words[0]
+    def __init__(self, program: Invocation, libraries: Sequence[str]) -> None:
+        self._name = program.words[0]
         ours, theirs = socket.socketpair()
         ours.settimeout(2 * MOST_STEP_S)
         self._channel = Channel(ours)
         with theirs:
             self._process = _start(
-                words,
-                boot_variables({"server": theirs.fileno(), "preload": list(libraries)}),
+                program,
+                dict(program.environment),
+                {"server": theirs.fileno(), "preload": list(libraries)},
                 pass_fds=(theirs.fileno(),),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
@@ -171,8 +183,16 @@ class _ForkServer:
 _fork_servers: dict[tuple[object, ...], _ForkServer] = {}
 
 
-def _start(words: Sequence[str], variables: Mapping[str, str], **options: object) -> "subprocess.Popen[bytes]":
-    return start_program(words, {**variables, "PYTHONUNBUFFERED": "1"}, **options)
+def _start(
+    program: Invocation, variables: Mapping[str, str], task: Mapping[str, object], **options: object
+) -> "subprocess.Popen[bytes]":
+    own = boot_variables(task, {**os.environ, **variables}) | {"PYTHONUNBUFFERED": "1"}
+    return start_program(program.words, {**variables, **own}, cwd=program.directory, **options)
+
+
+def _without_path(variables: Mapping[str, str]) -> dict[str, str]:
+    """The fork server has the user's PYTHONPATH behind our own."""
+    return {name: value for name, value in variables.items() if name != "PYTHONPATH"}
 
 
 def _is_python(program: str) -> bool:

@@ -4,9 +4,12 @@ import hashlib
 import os
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
+
+from fencepost.harness.application.deployment.description import Deployment
 
 _MOST_FILES, _MOST_FOLDERS = 2_000, 2_000
 #: These are slow to import, and importing them does the same in every run.
@@ -22,8 +25,19 @@ class Sources(NamedTuple):
     libraries: tuple[str, ...]
 
 
-def read_sources(words: Sequence[str], directory: Path = Path()) -> Sources:
-    """Read the sources of a command that runs in a directory. Without a script, they are those of the directory."""
+def read_sources(deployment: Deployment, directory: Path = Path()) -> Sources:
+    """Read the sources of all services. Their description counts as one if it comes from a file."""
+    commands = [service.command for service in deployment.services]
+    each = [_of_command(one.words_with({}), directory / (one.directory or "")) for one in commands]
+    if deployment.file is None and len(each) == 1:
+        return each[0]
+    described = repr((each, replace(deployment, store=Path()), deployment.command_lines()))
+    libraries = [name for name in _LIBRARIES if all(name in one.libraries for one in each)]
+    return Sources(hashlib.sha256(described.encode()).hexdigest()[:16], tuple(libraries))
+
+
+def _of_command(words: Sequence[str], directory: Path) -> Sources:
+    """Without a script, the sources are those of the directory in which the command runs."""
     script = next((directory / one for one in words if one.endswith(".py") and os.path.isfile(directory / one)), None)
     root = directory if script is None else script.parent
     digest, imported = hashlib.sha256(), set[str]()

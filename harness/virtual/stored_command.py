@@ -15,8 +15,8 @@ import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from fencepost.harness.application.deployment.scenarios import Occurrence
-from fencepost.harness.application.processes.output_tail import without_secrets
+from fencepost.harness.application.deployment.scenarios import faults_from_json
+from fencepost.harness.application.processes.output_tail import SECRET_OPTION, without_secrets
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.virtual.preparation import Prepared
 from fencepost.harness.wire.codec.batches import ClientRecord
@@ -26,7 +26,6 @@ from fencepost.histories.store import COMMAND, read_json
 
 _FORMAT = 1
 _KEY_BYTES = 32
-_SECRET_OPTION = re.compile(r"(?:^|\s)--?[\w-]*(?:password|passwd|secret|token|api-?key)[\w-]*(?:\s|$)", re.IGNORECASE)
 
 
 class StoredCommand(NamedTuple):
@@ -41,7 +40,7 @@ class StoredCommand(NamedTuple):
 
 def may_store(arguments: list[str]) -> bool:
     """Return whether the command line has nothing that looks like a password or a token."""
-    return not any(without_secrets(word) != word or _SECRET_OPTION.search(word) for word in arguments)
+    return not any(without_secrets(word) != word or SECRET_OPTION.search(word) for word in arguments)
 
 
 def write_command(command: StoredCommand, path: Path) -> None:
@@ -83,7 +82,7 @@ def _command_of(data: dict[str, Any]) -> StoredCommand:
     baseline = data["baseline"] and {
         topic: [(_bytes(key), _bytes(value)) for key, value in records] for topic, records in data["baseline"].items()
     }
-    faults = [Occurrence(*one) if isinstance(one, list) else one for one in data["faults"]]
+    faults = faults_from_json(data["faults"])
     run = Run(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
     run = run._replace(only=[abs(int(one)) for one in data.get("only", ())])
     prepared = None

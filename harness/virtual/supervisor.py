@@ -6,12 +6,22 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 
-from fencepost.harness.application.processes.instances import Command, Instance, Supervisor
-from fencepost.harness.application.processes.output_tail import LINES, MAX_LINE_BYTES, STDERR, STDOUT, last_lines, show
+from fencepost.harness.application.processes.command import Command
+from fencepost.harness.application.processes.instances import Instance, Supervisor
+from fencepost.harness.application.processes.output_tail import (
+    LINES,
+    MAX_LINE_BYTES,
+    STDERR,
+    STDOUT,
+    last_lines,
+    show,
+    without_passwords,
+)
+from fencepost.harness.application.processes.stack_dumps import PROBE
 from fencepost.harness.runs.output_lines import MOST_LINES, Line
 from fencepost.harness.virtual.guest import channel
 from fencepost.harness.virtual.guest.obstacles import Obstacle
-from fencepost.harness.virtual.launch import Launch, why_not_python
+from fencepost.harness.virtual.launch import Invocation, Launch, why_not_python
 from fencepost.harness.virtual.process import Process
 from fencepost.harness.virtual.server import Guest, VirtualServer
 from fencepost.histories.event import Event
@@ -46,7 +56,7 @@ class LeftDebugger(Exception):
 class Launcher:
     """launch: returns what starts a command. debug_us: from when each instance stops in the debugger, or None."""
 
-    launch: Callable[[Sequence[str]], Launch]
+    launch: Callable[[Invocation], Launch]
     debug_us: int | None = None
 
 
@@ -72,7 +82,7 @@ class _Supervised:
 
 
 class VirtualSupervisor(Supervisor):
-    """observed: is filled while they run."""
+    """Runs the instances in lockstep with the cluster. observed: is filled while they run."""
 
     starved_share = 0.0
 
@@ -80,12 +90,12 @@ class VirtualSupervisor(Supervisor):
         self,
         server: VirtualServer,
         command: Command,
-        number: int,
+        numbers: Sequence[int],
         variables: Mapping[str, str],
         launcher: Launcher,
         observed: Observed,
     ) -> None:
-        super().__init__(server, command, number, variables)
+        super().__init__(server, command, numbers, variables)
         self._virtual, self._launcher, self._observed = server, launcher, observed
         self._processes: list[Process] = []
         #: The start of a line, by process and stream.
@@ -96,11 +106,11 @@ class VirtualSupervisor(Supervisor):
 
     @property
     def output(self) -> list[str]:
-        return [line.text for line in self._observed.lines][-LINES:]
+        own = [instance.number for instance in self._instances.values()]
+        return [line.text for line in self._observed.lines if line.instance in own][-LINES:]
 
     def start(self) -> None:
-        words = self._command.words
-        if isinstance(words, Sequence) and (what := why_not_python(words)):
+        if what := why_not_python(self._command.words_with({})):
             self._refuse(what)
         for instance in self._instances.values() if not self.has_ended else ():
             self._look_after(instance)
@@ -115,6 +125,9 @@ class VirtualSupervisor(Supervisor):
 
     def close(self) -> None:
         self._is_closing = True
+        for instance in self._instances.values():
+            if instance.number in self.stuck and isinstance(instance.process, _Supervised):
+                instance.process.guest.notes.append((channel.STACKS, str(PROBE)))  # it comes just before SIGTERM
         try:
             self._end_processes()
         finally:
@@ -149,7 +162,8 @@ class VirtualSupervisor(Supervisor):
 
     def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> _Supervised:
         on_output = partial(self._on_output, instance.number, instance.starts)
-        process = Process(self._launcher.launch(words), variables, on_output, self._launcher.debug_us is None)
+        program = Invocation(tuple(words), self._command.directory, self._command.environment.pairs)
+        process = Process(self._launcher.launch(program), variables, on_output, self._launcher.debug_us is None)
         self._processes.append(process)
         on_message = partial(self._on_message, instance.number, instance.starts)
         guest = self._virtual.add(process, instance.number, instance.starts, on_message)
@@ -175,6 +189,8 @@ class VirtualSupervisor(Supervisor):
                 self._observed.changes[instance, start] = changes
             case (channel.UNHANDLED, what) if what not in self._observed.unhandled:
                 self._observed.unhandled.append(what)
+            case (channel.STACKS, dump):
+                self._note_waits(instance, dump)
             case (channel.STOPPED,):
                 self._observed.has_debugged = True
             case (channel.QUIT,):
@@ -205,4 +221,6 @@ class VirtualSupervisor(Supervisor):
         for line in text[:end].decode(errors="replace").splitlines()[-MOST_LINES:]:
             self._observed.lines.extend(Line(self._virtual.now_us, instance, one) for one in last_lines(line))
         if end and self._command.output is not None:
-            show(text[:end], self._command.output if stream == STDOUT else STDERR, self._command.guard)
+            show(
+                without_passwords(text[:end]), self._command.output if stream == STDOUT else STDERR, self._command.guard
+            )

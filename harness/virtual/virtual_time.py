@@ -2,19 +2,18 @@
 
 import os
 import secrets
-from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run, Time
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.virtual.cluster import KNOWN_SALT, VirtualCluster
 from fencepost.harness.virtual.difference import difference
-from fencepost.harness.virtual.launch import Launch, close_fork_servers, launch_command, launch_directly
+from fencepost.harness.virtual.launch import Invocation, Launch, close_fork_servers, launch_command, launch_directly
 from fencepost.harness.virtual.preparation import Prepared, prepare
 from fencepost.harness.virtual.sources import Sources, read_sources
 from fencepost.harness.virtual.stored_command import StoredCommand, may_store, write_command
@@ -32,18 +31,17 @@ _present: set[tuple[str, str]] = set()
 
 @dataclass
 class VirtualTime(Time):
-    """words, sources, directory: the application's command, its code, and where it was started.
+    """deployment, sources, directory: the application, its code, and where it was started.
 
     arguments: the command line of Fencepost for `replay`, or None. salt: the key of the hashes in a history.
     prepared: what the first setup has left. debug_us: when to stop in the debugger. observed: of the last run.
     """
 
-    words: Sequence[str]
+    deployment: Deployment
     sources: Sources
     directory: str
     arguments: list[str] | None
-    setup: Command | None
-    timeout_us: int
+    output: int | None
     salt: str = field(repr=False)
     prepared: Prepared | None = field(default=None, repr=False)
     debug_us: int | None = None
@@ -51,19 +49,22 @@ class VirtualTime(Time):
 
     def __repr__(self) -> str:
         """It is part of what identifies a campaign for `--resume`."""
-        return f"virtual time of {self.sources.digest} after {self.setup and getattr(self.setup.words, 'text', '')}"
+        return f"virtual time of {self.sources.digest}"
 
     def __getstate__(self) -> dict[str, Any]:
         return vars(self) | {"observed": Observed()}
 
-    def new_cluster(self, arguments: dict[str, Any], run: Run, watch: ProgressListener) -> VirtualCluster:
+    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> VirtualCluster:
         self._find_sources()
         close_fork_servers(keep=_MOST_FORK_SERVERS)
-        prepared = None if self.setup is None else prepare(self.setup, self.timeout_us, arguments, run, watch)
+        prepared = prepare(deployment, self.output, run, watch)
         if prepared is not None and self.prepared is not None and prepared.is_like(self.prepared):
             prepared = self.prepared
         self.prepared = self.prepared or prepared
-        cluster = VirtualCluster(Launcher(self._launch, self.debug_us), prepared, self.salt, **arguments)
+        launcher = Launcher(self._launch, self.debug_us)
+        cluster = VirtualCluster(
+            launcher, deployment, prepared, self.salt, seed=run.seed, baseline=run.baseline, directory=run.directory
+        )
         self.observed = cluster.observed
         if self.arguments is not None and may_store(self.arguments):
             command = StoredCommand(self.arguments, self.directory, self.sources.digest, run, prepared)
@@ -88,17 +89,17 @@ class VirtualTime(Time):
     def shared_file(self) -> str | None:
         return next((os.path.relpath(path) for path in self.observed.shared_files), None)
 
-    def _launch(self, words: Sequence[str]) -> Launch:
+    def _launch(self, program: Invocation) -> Launch:
         if self.debug_us is not None:
-            return partial(launch_directly, words, True)
-        return partial(launch_command, words, self.sources.libraries)
+            return partial(launch_directly, program, True)
+        return partial(launch_command, program, self.sources.libraries)
 
     def _find_sources(self) -> None:
         """A worker on another machine must have the same code: in its own directory, or in that of the command."""
         if (os.getcwd(), self.sources.digest) in _present:
             return
         for directory in filter(os.path.isdir, (os.getcwd(), self.directory)):
-            if read_sources(self.words, Path(directory)).digest == self.sources.digest:
+            if read_sources(self.deployment, Path(directory)).digest == self.sources.digest:
                 os.chdir(directory)
                 _present.add((os.getcwd(), self.sources.digest))
                 return
@@ -110,9 +111,8 @@ class VirtualTime(Time):
 
 def in_virtual_time(plan: Plan, arguments: list[str] | None = None) -> Plan:
     """Return the plan with the application inside the simulation. arguments: those of `fencepost`, for `replay`."""
-    words = plan.command.words
-    assert isinstance(words, Sequence)
-    salt = KNOWN_SALT if plan.cluster.get("records", True) else secrets.token_hex(16)
-    time = VirtualTime(words, read_sources(words), os.getcwd(), arguments, plan.setup, plan.timeout_us, salt)
+    deployment = plan.deployment
+    salt = KNOWN_SALT if deployment.keeps_records else secrets.token_hex(16)
+    time = VirtualTime(deployment, read_sources(deployment), os.getcwd(), arguments, plan.output, salt)
     _present.add((time.directory, time.sources.digest))
-    return replace(plan, time=time, setup=None, is_exact=True, longest_timeout_us=_LONGEST_TIMEOUT_US)
+    return replace(plan, time=time, is_exact=True, longest_timeout_us=_LONGEST_TIMEOUT_US)

@@ -6,7 +6,8 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.processes.command import Command
 from fencepost.harness.virtual.cluster import VirtualCluster
 from fencepost.harness.virtual.launch import launch_command
 from fencepost.harness.virtual.supervisor import Launcher
@@ -19,8 +20,9 @@ PRELUDE = "import asyncio, os, signal, socket, sys, time; SERVERS = os.environ['
 def started(folder: Path, source: str, *faults: object, words: tuple[str, ...] = (), **arguments: object) -> Iterator:
     """Yield the cluster and the supervisor of the program `app.py`. words: its command, if Python alone is not."""
     (script := folder / "app.py").write_text(PRELUDE + source.removeprefix("\n"))
-    launcher = Launcher(lambda words: partial(launch_command, words, ()))
-    with VirtualCluster(launcher, **{"brokers": 1, "controllers": 1, "directory": folder, **arguments}) as cluster:
+    launcher = Launcher(lambda program: partial(launch_command, program, ()))
+    deployment = describe({"brokers": 1, "controllers": 1, **arguments})
+    with VirtualCluster(launcher, deployment, seed=arguments.get("seed", 1), directory=folder) as cluster:
         cluster.inject(*faults)
         yield cluster, cluster.supervise(Command(words or (sys.executable, str(script)), None))
 

@@ -1,6 +1,7 @@
 """Says who is at fault for the damage in a pipeline, from what the requests show."""
 
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -112,6 +113,9 @@ def skipped(
     if record.offset == reader.expired.get(str(record.send.sent.key)):
         why = "retention had deleted the records before it, and the consumer went on at the end of the log"
         return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest"), ()
+    if _was_passed_by_reset(_partition_of(reader, record), record.offset):
+        why = "the group had no offset for that partition yet, so its next consumer began at the end"
+        return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest; a later --seed hits a group with offsets"), ()
     if not _deliveries(reader, record):
         if all(read.from_offset > record.offset for read in _partition_of(reader, record).reads) and (
             not _passing_commits(reader, record, reader.facts.first_event)
@@ -119,6 +123,16 @@ def skipped(
             return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
         return Party.APPLICATION.blamed("the group committed past it, but no consumer had fetched it"), ()
     return _after_delivery(reader, [one for one in inputs.values() if one is not None], worked_to)
+
+
+def _was_passed_by_reset(partition: Partition, offset: int) -> bool:
+    """Whether a fetch jumped past this offset before anything was committed."""
+    committed = min((commits[0].event.index for commits in partition.commits.values()), default=NEVER)
+    reads = [read for read in partition.reads if read.answer.index < committed]
+    return any(
+        after.from_offset > max(offset, before.from_offset, *(last + 1 for last in before.offsets[-1:]))
+        for before, after in pairwise(reads)
+    )
 
 
 def _after_delivery(
@@ -140,7 +154,8 @@ def _after_delivery(
         why = "it committed past the record, and had written no output when it was stopped at the end of the run"
         return Party.APPLICATION.blamed(why, f"{advice}. {_NOT_ONE_TO_ONE}"), commits
     commit, stop = crash
-    why = f"instance {commit.instance} committed past it at {seconds(commit.time_us)}, and ended before it had written"
+    who = reader.facts.name_of(commit.instance)
+    why = f"{who} committed past it at {seconds(commit.time_us)}, and ended before it had written"
     return Party.APPLICATION.blamed(f"{why} the output", advice), (commit.index, stop.index)
 
 

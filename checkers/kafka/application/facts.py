@@ -1,6 +1,6 @@
 """What the header's `application` says about a run. Runs of earlier versions have only the first five fields."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from typing import Self
 
@@ -28,6 +28,7 @@ class Facts:
     is_assertion: `verified` stands for an assertion of a test.
     doubt: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
     committing: the groups that commit offsets in a run without faults. fed: the topics of `--feed`.
+    services: the name of each instance's service, if they have names.
     """
 
     pipelines: Sequence[Sequence[str]] = ()
@@ -55,6 +56,7 @@ class Facts:
     doubt: str | None = None
     committing: Sequence[str] = ()
     fed: Sequence[str] = ()
+    services: Sequence[str] = ()
 
     @classmethod
     def of(cls, header: Header) -> Self:
@@ -73,6 +75,16 @@ class Facts:
             about = ClaimKind.FAULT if kind.reported == GapKind.FAULT_MISSED else ClaimKind.COMPLETE_RUN
             claims[ClaimId(about)].leave_open(Gap(kind, message))
 
+    def name_of(self, instance: int) -> str:
+        """Return how messages name an instance."""
+        return instance_name(instance, "".join(self.services[instance : instance + 1]))
+
+    def of_services(self, instances: Iterable[int | None]) -> str:
+        """Return " of service NAME" for these instances, or nothing if their services have no names."""
+        numbers = set(instances)
+        names = dict.fromkeys(name for number, name in enumerate(self.services) if number in numbers)
+        return f" of service {' and '.join(names)}" if names else ""
+
     def allows(self, rule: Rule, *topics: str) -> bool:
         """Whether `--allow` accepts a violation of this rule in one of these topics."""
         return any(
@@ -83,3 +95,8 @@ class Facts:
 
 def _listed(topics: str) -> list[str]:
     return topics.split(",") if topics else []
+
+
+def instance_name(number: int, service: str) -> str:
+    """Return how messages name an instance. service: the name of its service, or nothing."""
+    return f"instance {number} ({service})" if service else f"instance {number}"

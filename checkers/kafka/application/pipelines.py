@@ -151,7 +151,9 @@ class Pipeline:
         record = self._inputs[names[0]][0]
         where = "" if record is None else f", the first at offset {record.offset} of {record.send.sent.key}"
         firsts = [(name, self._inputs[name][0]) for name in names[:NAMED_RECORDS]]
-        subject = f"The pipeline to {self._sink}" if self._sinks else "By --output-ids, the pipeline"
+        writers = (send.owner for each in self._reader.of_topics(self._sinks) for send in each.sends)
+        service = self._reader.facts.of_services(writers)
+        subject = f"The pipeline{service} to {self._sink}" if self._sinks else "By --output-ids, the pipeline"
         return Damage(
             f"{subject} {verb} {count(len(names), 'record')} of {self._source}{how}{where}",
             words,

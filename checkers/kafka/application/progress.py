@@ -213,8 +213,9 @@ class Progress:
         assert standing.oldest is not None
         (partition, record), membership = standing.oldest, standing.group.membership
         assert partition.log is not None
+        service = self.reader.facts.of_services(standing.group.instances)
         damage = Damage(
-            f"Group {standing.group.name} {what}. It has {count(standing.left, 'record')} left, "
+            f"Group {standing.group.name}{service} {what}. It has {count(standing.left, 'record')} left, "
             f"the first at offset {record.offset} of {partition.key}",
             self._blame(standing),
             partition.log.event,

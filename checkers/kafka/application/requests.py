@@ -191,7 +191,7 @@ class ApplicationReader(Reader):
             (),
             event.index,
             event.acks,
-            f"producer {event.client_id!r:.60} of instance {instance}",
+            f"producer {event.client_id!r:.60} of {self.facts.name_of(instance)}",
             event.batch,
             None if is_transactional else event.connection,
             instance if self.is_own(event) else None,

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.harness.application.deployment.topic_access import without_undecided_and_aborted
+from fencepost.harness.application.cluster.topic_access import without_undecided_and_aborted
 from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.wire.contents import newest_leader
 from fencepost.harness.wire.execution import WireExecution

@@ -7,7 +7,8 @@ from typing import Any
 from fencepost.harness.application.cluster.control import SkippedFaultError
 from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.application.deployment.course import Course
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Layout, Occurrence
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Aim, Layout, Occurrence
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.results.missed_faults import unknown_partition
 from fencepost.harness.application.results.profile import timeouts_us_of
@@ -24,9 +25,10 @@ GivenFault = str | Mapping[str, Any] | Occurrence
 
 def inject(server: ClusterServer, course: Course, faults: Sequence[GivenFault]) -> None:
     """Do what `LiveCluster.inject` says. Raises InputError."""
-    if faults and course.expect != "each" and course.baseline is None:
+    if faults and course.expected.needs_baseline and course.baseline is None:
         raise InputError(
-            f"expect={course.expect!r} with faults needs baseline=: the result().outputs() of a cluster without faults"
+            f"expect={course.expected.expect!r} with faults needs baseline=: the result().outputs() of a cluster "
+            "without faults"
         )
     with server.locked() as execution:
         first, seen = len(execution.spec.faults or ()), len(execution.recorder.events)
@@ -41,14 +43,15 @@ def inject(server: ClusterServer, course: Course, faults: Sequence[GivenFault]) 
 
 
 def _add(execution: WireExecution, course: Course, faults: Sequence[GivenFault], first: int) -> None:
-    added, scenarios = list[dict[str, Any]](), []
-    for given in faults:
-        fault = Occurrence(given) if isinstance(given, str) and given in SCENARIOS else given
+    added, scenarios, aimed = list[dict[str, Any]](), [], {}
+    for fault in [one for given in faults for one in _with_scenarios(given, course.deployment)]:
         begin = first + len(added)
         added += _faults_of(execution, course, fault, f"{begin}:")
         if isinstance(fault, Occurrence):
             scenarios.append((fault.name, range(begin, first + len(added))))
             course.is_seeded |= fault.number > 1
+            if fault.aim is not None and fault.aim.label:
+                aimed[begin] = course.deployment.instances_of(fault.aim)
     course.is_seeded |= is_generated(added)
     course.faults_from_us = course.faults_from_us or execution.cluster.now_us
     try:
@@ -58,17 +61,49 @@ def _add(execution: WireExecution, course: Course, faults: Sequence[GivenFault],
         text = re.sub(r"^the faults: fault \d+: ", "", str(error)) if len(faults) == 1 else str(error)
         raise InputError(text) from None
     course.scenarios += scenarios
+    course.aimed |= aimed
+
+
+def _with_scenarios(fault: GivenFault, deployment: Deployment) -> Sequence[GivenFault]:
+    """Read `SCENARIO`, `SCENARIO:SERVICE` and `SCENARIO:GROUP`. A crash without a name hits each pipeline's service."""
+    name, _, label = fault.partition(":") if isinstance(fault, str) else ("", "", "")
+    if name not in SCENARIOS:
+        return [fault]
+    scenario, services = SCENARIOS[name], {service.name: service for service in deployment.services}
+    if label and label in services:
+        return [Occurrence(name, aim=deployment.aim_at(services[label]))]
+    if label:
+        if scenario.point(aim := Aim(label, group=label, output="")) == scenario.point(aim._replace(group=None)):
+            raise InputError(f"{fault!r:.80}: there is no such service, and only a commit can be chosen by its group")
+        return [Occurrence(name, aim=aim)]
+    working = [service for service in deployment.services if service.pipelines]
+    is_for_each = scenario.kills and not scenario.deletes_input
+    chosen = working if is_for_each else working[:1]
+    return [Occurrence(name, aim=deployment.aim_at(service)) for service in chosen] or [Occurrence(name)]
+
+
+def _layout(execution: WireExecution, deployment: Deployment, aim: Aim | None, prefix: str) -> Layout:
+    aim = aim or Aim(output=deployment.aim_at(deployment.services[0]).output)
+    numbers = deployment.instances_of(aim)
+    return Layout(
+        execution.cluster.brokers,
+        [execution.hosts[number].node_id for number in numbers],
+        aim,
+        prefix,
+        timeout_us=max(timeouts_us_of(execution.recorder.events), default=None),
+        grace_us=max(deployment.instances[number].command.grace_us for number in numbers),
+        has_other_hosts=len(numbers) < len(execution.hosts),
+    )
 
 
 def _faults_of(execution: WireExecution, course: Course, fault: GivenFault, prefix: str) -> list[dict[str, Any]]:
     if isinstance(fault, Mapping):
         return [{**({} if fault.keys() & {"at", "at_us", "at_point"} else {"at": "0s"}), **fault}]
     if isinstance(fault, Occurrence):
-        if len(execution.hosts) < SCENARIOS[fault.name].instances:
+        layout = _layout(execution, course.deployment, fault.aim, prefix)
+        if len(layout.hosts) < SCENARIOS[fault.name].instances:
             raise InputError(f"{fault.name}: this scenario needs {SCENARIOS[fault.name].instances} instances")
-        hosts, output = [host.node_id for host in execution.hosts], course.pipelines[0][1] if course.pipelines else None
-        timeout_us = max(timeouts_us_of(execution.recorder.events), default=None)
-        return fault.faults(Layout(execution.cluster.brokers, hosts, output, prefix, timeout_us))
+        return fault.faults(layout)
     if not isinstance(fault, str):
         raise InputError(f"{fault!r:.60}: a fault is a text or an object; give several as separate arguments")
     kind = next(iter(fault.split()), "")

@@ -12,12 +12,8 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster import injection, recovery
 from fencepost.harness.application.cluster.control import routes_of
 from fencepost.harness.application.cluster.control_port import ControlPort
-from fencepost.harness.application.cluster.watch import ProgressWatch
-from fencepost.harness.application.deployment import arguments
-from fencepost.harness.application.deployment.course import Course, Outputs
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
-from fencepost.harness.application.deployment.security import GivenUsers, Security, Users, read_users
-from fencepost.harness.application.deployment.topic_access import (
+from fencepost.harness.application.cluster.services import RunningServices
+from fencepost.harness.application.cluster.topic_access import (
     Data,
     Headers,
     Record,
@@ -26,9 +22,18 @@ from fencepost.harness.application.deployment.topic_access import (
     read_topic,
     why_unknown,
 )
+from fencepost.harness.application.cluster.watch import WATCH_S, ProgressWatch
+from fencepost.harness.application.deployment import arguments
+from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.checking_commands import CheckingCommands
+from fencepost.harness.application.deployment.course import Course, Outputs
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
+from fencepost.harness.application.deployment.security import GivenUsers, Security
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.application.processes.instances import RUN_DIR, Command, Supervisor
-from fencepost.harness.application.processes.output_tail import LINES
+from fencepost.harness.application.processes.command import RUN_DIR, Command
+from fencepost.harness.application.processes.instances import Supervisor
+from fencepost.harness.application.processes.output_tail import LINES, hiding, inherited_secrets
 from fencepost.harness.application.processes.real_supervisor import RealSupervisor
 from fencepost.harness.application.results import load
 from fencepost.harness.application.results.missed_faults import why_not_connected
@@ -37,13 +42,9 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import LOOPBACK, WireServer
-from fencepost.harness.wire.spec import WireSpec, wire_spec
+from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError
-
-#: The time between two looks at the application's progress.
-WATCH_S = 0.25
-_MOST_INSTANCES = 32
 
 
 class LiveCluster:
@@ -104,31 +105,24 @@ class LiveCluster:
         tls: bool = False,
         client_certs: bool = False,
     ) -> None:
-        if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
-            raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
-        self.course = arguments.read_course(pipelines, expect, baseline, allow, recover_within)
+        self._set_up(describe(locals()), seed, baseline, directory)
+
+    def _set_up(
+        self, deployment: Deployment, seed: int, baseline: Outputs | None, directory: Path | str | None
+    ) -> None:
+        expected, options = deployment.expected, deployment.cluster
+        if baseline is not None and not expected.needs_baseline:
+            raise InputError("baseline: use it with expect='baseline' or expect='final'")
+        self.course, self.remarks = Course(deployment, baseline), list(options.remarks)
         #: What the commands get in their environment, beside the address.
         self.variables = {} if directory is None else {RUN_DIR: str(directory)}
-        self._commands = arguments.read_commands(verify, input_ids, output_ids, timeout, self.variables)
-        arguments.check_combination(self.course, self._commands)
-        self.course.has_verify = self._commands.verify is not None
-        from_file, self.remarks = arguments.read_broker_file(server_properties, mode)
-        spec = wire_spec(
-            seed,
-            brokers=brokers,
-            instances=instances,
-            mode=mode,
-            properties=from_file | arguments.as_texts(properties),
-            topics=arguments.read_topics(topics, topic_config),
-            first_broker_id=first_broker_id,
+        self._commands = CheckingCommands(
+            expected.verify, expected.input_ids, expected.output_ids, deployment.timeout_us / 1_000_000, self.variables
         )
-        shape = replace(spec.run.shape, controllers=controllers, zookeepers=zookeepers, combined=combined)
-        run = arguments.checked_run(replace(spec.run, shape=shape, excuses=not strict), bugs)
-        users, contents = read_users(users), arguments.contents_of(self.course, key)
-        spec = replace(spec, run=run, contents=contents, users=users.passwords)
-        self.server = self._new_server(spec, host, port, advertised_host)
-        self._open(users, tls, client_certs, (host, advertised_host or host))
-        self.store, self.keeps_records = Path(store), records
+        spec = arguments.wire_spec_of(deployment, seed)
+        self.server = self._new_server(spec, options.host, options.port, options.advertised_host)
+        self._open(deployment)
+        self.store, self.keeps_records = deployment.store, deployment.keeps_records
         #: The caller's reasons why the run cannot be valid.
         self.gaps: list[str] = []
         #: What `result` has returned, if it was called.
@@ -136,15 +130,20 @@ class LiveCluster:
         self._earlier_requests = self.server.execution.gateway.application_requests()
         self._writer = Writer(self.server)
         self._supervisors: list[Supervisor] = []
+        self._services: RunningServices | None = None
         self._has_ended = False
         #: The topics for which `records` has returned nothing.
         self._found_empty: set[str] = set()
 
-    def _open(self, users: Users, tls: bool, client_certs: bool, hosts: tuple[str, str]) -> None:
+    def _open(self, deployment: Deployment) -> None:
         """Make the certificates and the control port. If that fails, the server's sockets are closed too."""
+        options = deployment.cluster
+        secrets = [secret for service in deployment.services for secret in service.command.environment.secrets]
         with contextlib.ExitStack() as opened:
             opened.callback(self.server.stop)
-            self.security = Security(users, tls, client_certs, hosts)
+            opened.enter_context(hiding([*options.users.passwords.values(), *secrets, *inherited_secrets()]))
+            hosts = options.host, options.advertised_host or options.host
+            self.security = Security(options.users, options.tls, options.client_certs, hosts)
             opened.callback(self.security.close)
             self._control = ControlPort(routes_of(self, self.server.locked))
             opened.callback(self._control.close)
@@ -157,8 +156,8 @@ class LiveCluster:
     def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> ClusterServer:
         return WireServer(spec, host, port, advertised_host)
 
-    def new_supervisor(self, command: Command, instances: int) -> Supervisor:
-        """Return a supervisor for the first instances, not yet started."""
+    def new_supervisor(self, command: Command, instances: Sequence[int]) -> Supervisor:
+        """Return a supervisor for these instances, not yet started."""
         assert isinstance(self.server, WireServer)
         return RealSupervisor(self.server, command, instances, self.variables)
 
@@ -205,7 +204,9 @@ class LiveCluster:
     def has_unchecked_faults(self) -> bool:
         """Whether there are faults, commands or pipelines, and neither `result` nor `assert_valid` has been called."""
         has_faults = len(self.server.execution.spec.faults or ()) > len(self.course.refused)
-        return self.last_result is None and any((has_faults, self._commands, self._supervisors, self.course.pipelines))
+        return self.last_result is None and any(
+            (has_faults, self._commands, self._supervisors, self.course.expected.pipelines)
+        )
 
     @property
     def refusal(self) -> str | None:
@@ -293,30 +294,47 @@ class LiveCluster:
             with self._serving_commands() as servers:
                 self._commands.run_before(self.course, servers)
 
-    def start(self, command: str | Sequence[str | Path], *, restarts: int = 0) -> None:
+    def start(self, command: str | Sequence[str | Path] | None = None, *, restarts: int = 0) -> None:
         """Run the application in the background, once for each instance, so that faults kill and pause it.
 
         command: a line for the shell, or a program and its arguments. It gets the same variables and placeholders as
-        under `fencepost exec`. restarts: how often an instance that fails is started again.
+        under `fencepost exec`. Without one, the services of the marker's `config` are started; then it returns when
+        they are ready and the feeds have begun, and raises AssertionError if they fail before that.
+        restarts: how often an instance that fails is started again.
         `result` stops it with SIGTERM. If it fails, the verdict is UNKNOWN. Raises InputError if it cannot be started.
         """
-        if not command:
+        __tracebackhide__ = True
+        services = self.course.deployment.services
+        if not (command or (command is None and services[0].command.words and not self._supervisors)):
             raise InputError("start: the command is empty")
-        if not self._supervisors:
-            self._check_before()
-        words = ShellCommand("start", command) if isinstance(command, str) else list(map(str, command))
-        self.supervise(Command(words, restarts=restarts))
+        if command and services[1:]:
+            raise InputError("start: the file has several services, so one command cannot replace theirs; leave it out")
 
-    def supervise(self, command: Command) -> Supervisor:
-        """Like `start`, and return the supervisor of the processes."""
+        def supervise(own: Command, instances: Sequence[int] = ()) -> Supervisor:
+            if command:
+                words = ShellCommand("start", command) if isinstance(command, str) else list(map(str, command))
+                own = own._replace(words=words, directory=None)
+            return self.supervise(own._replace(restarts=restarts or own.restarts), instances)
+
+        if self._supervisors:
+            supervise(services[0].command)
+            return
         self._require_running("it starts no command")
-        supervisor = self.new_supervisor(command, len(self.server.execution.hosts))
+        self._check_before()
+        self._services = RunningServices(self.server, self.course, NO_PROGRESS)
+        if not self._services.start(supervise):
+            self.assert_valid()
+
+    def supervise(self, command: Command, instances: Sequence[int] = ()) -> Supervisor:
+        """Start a command on these instances, or on all, and return the supervisor of the processes."""
+        self._require_running("it starts no command")
+        supervisor = self.new_supervisor(command, instances or range(len(self.server.execution.hosts)))
         self._supervisors.append(supervisor)
         supervisor.start()
         return supervisor
 
     def wait_until_caught_up(self, group: str | None = None, timeout: str | float = "2m") -> None:
-        """Wait until the faults have ended and this group, or each, has reached the end of its partitions.
+        """Wait until the faults and feeds have ended and this group, or each, is at the end of its partitions.
 
         timeout: such as "30s", or seconds. If the application stalls, fails or is late, this stops the cluster and
         raises AssertionError with the verdict.
@@ -324,6 +342,8 @@ class LiveCluster:
         __tracebackhide__ = True
         self._require_running("there is nothing to wait for")
         timeout_us, watch = arguments.read_time_us("timeout", timeout), ProgressWatch(self.server, self.course)
+        if self._services is not None and not self._services.wait_for_feed():
+            self.assert_valid()
         deadline = self.server.monotonic_s() + timeout_us / 1_000_000
         while not (status := watch.status(group)).is_caught_up:
             if status.is_stalled or self.server.error is not None or any(one.failures for one in self._supervisors):
@@ -335,7 +355,7 @@ class LiveCluster:
             self.server.sleep(WATCH_S)
         else:
             return
-        self.course.must_catch_up = True
+        self.course.must_catch_up, self.course.stuck = True, status.behind
         self.assert_valid()
         raise AssertionError(f"the application did not catch up: {status.words}")
 
@@ -409,6 +429,8 @@ class LiveCluster:
 
     def _stop_application(self) -> None:
         course, supervisors = self.course, self._supervisors
+        if self._services is not None:
+            self._services.close()
         if supervisors:
             with self.server.locked() as execution:
                 course.ended_us = execution.cluster.now_us
@@ -416,10 +438,14 @@ class LiveCluster:
             course.doubt = load.why_processes_were_late(supervisors) or course.doubt
         with contextlib.ExitStack() as closing:
             for supervisor in supervisors:
+                supervisor.stuck = course.stuck
                 closing.callback(supervisor.close)
-        for supervisor in supervisors:
+        # The last lines are shown, so they should be those of the service that is in trouble.
+        for supervisor in sorted(supervisors, key=lambda one: bool(one.failures or one.waits)):
             self._note_processes(course, supervisor)
-            course.output = [*course.output, *supervisor.output][-LINES:]
+            name = f"{supervisor.service}: " if course.deployment.services[1:] else ""
+            course.output = [*course.output, *(name + line for line in supervisor.output)][-LINES:]
+            course.waits += supervisor.waits
         if supervisors or self._commands:
             self.server.sleep(recovery.DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
@@ -447,3 +473,16 @@ class LiveCluster:
             course.doubt = why
             gaps.append(Gap(GapKind.LATE_CLUSTER, why))
         return gaps
+
+
+class DeployedCluster(LiveCluster):
+    """A `LiveCluster` for a deployment that is described already."""
+
+    def __init__(
+        self,
+        deployment: Deployment,
+        seed: int = 1,
+        baseline: Outputs | None = None,
+        directory: Path | str | None = None,
+    ) -> None:
+        self._set_up(deployment, seed, baseline, directory)

@@ -1,7 +1,9 @@
 """Watches the progress of an application while it runs, with the code that later gives the verdict."""
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
+from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.progress import Progress, end_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
@@ -17,6 +19,8 @@ from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import AppAssignment, AppFetch, AppProduce
 
+#: The time between two looks at the application's progress.
+WATCH_S = 0.25
 #: An application is done after it has been quiet for this long: if its offsets show that, and if nothing does.
 #: The second is longer than the default of auto.commit.interval.ms.
 _SETTLED_US, _QUIET_US = 1_000_000, 7_000_000
@@ -37,12 +41,16 @@ class Status(NamedTuple):
 
     is_stalled: the time limit for progress has passed, so the verdict will be INVALID.
     words: what it waits for. has_recovered: the faults have ended, and it has caught up or is working again.
+    is_back: the faults have ended, and each group has all its members and has moved on since.
+    behind: the instances of the groups that have records left; all if there is no such group.
     """
 
     is_caught_up: bool
     is_stalled: bool
     words: str
     has_recovered: bool = False
+    is_back: bool = False
+    behind: Sequence[int] = ()
 
 
 class ProgressWatch:
@@ -53,11 +61,17 @@ class ProgressWatch:
         self._healed_us: list[int] = []
         with server.locked() as execution:
             # A service is assessed as if it were stopped now.
-            facts = running_facts(execution, course, self._healed_us) | {"was_stopped": course.is_service}
+            facts = running_facts(execution, course, self._healed_us) | {
+                "was_stopped": course.deployment.runs_until_stopped
+            }
             header = execution.header.updated(Header(application=facts))
         self._reader = ApplicationReader(header, SharedState(header, Policy(header)))
         self._events = self._inputs = self._active_us = 0
         self._done_us: int | None = None
+        #: When the faults that have begun end, as of the last look; 0 without any.
+        self.healed_us = 0
+        #: The end of the last faults from which the application has come back.
+        self._back_from_us = 0
         #: The partition of each batch whose records the reader has not got. They are costly, and seldom needed.
         self._unopened: dict[str, str] = {}
         self._status, self._next_s = Status(False, False, ""), 0.0
@@ -76,7 +90,7 @@ class ProgressWatch:
             self._status = self._assess(progress, group, has_all_logs, next_fault_us)
             # In virtual time, when it looks must not depend on the machine.
             real_s = (self._server.monotonic_s() - began_s) / _SHARE
-            is_awaited = self._course.must_catch_up or self._course.is_service
+            is_awaited = self._course.must_catch_up or self._course.deployment.runs_until_stopped
             virtual_s = (_VIRTUAL_S + self._events * _EVENT_S) * (1 if is_awaited else _RARER)
             self._next_s = began_s + (real_s if self._server.is_real_time else virtual_s)
         return self._status
@@ -152,7 +166,18 @@ class ProgressWatch:
         )
         quiet = f"it counts as done after {rough_duration(wanted_us)} without a read or a write"
         is_working = healed_us <= now_us and not progress.gaps and not reader.facts.pipelines
-        return Status(is_done, bool(progress.stalls), words or quiet, is_working or not words)
+        self.healed_us = max(ends_us, default=0)
+        if healed_us <= now_us and _is_back(progress, behind, healed_us):
+            self._back_from_us = healed_us
+        instances = [instance for one in behind for instance in one.group.instances]
+        return Status(
+            is_done,
+            bool(progress.stalls),
+            words or quiet,
+            has_recovered=is_working or not words,
+            is_back=self._back_from_us == healed_us,
+            behind=instances or range(len(reader.facts.hosts)),
+        )
 
     def _quiet_for_us(self, progress: Progress) -> int:
         """The whole time limit is for work that is not visible or has not begun, and for a relay with rows left."""
@@ -163,3 +188,13 @@ class ProgressWatch:
         )
         written = sum(self._reader.count_in(sinks) for _, sinks in topics)
         return progress.limit_us if is_hidden or written < len(self._course.input_ids or ()) else _QUIET_US
+
+
+def _is_back(progress: Progress, behind: Sequence[Standing], healed_us: int) -> bool:
+    """After the time limit for progress, more input would show nothing new."""
+    if progress.now_us >= healed_us + progress.limit_us:
+        return True
+    is_restarting = any(one.is_restarting for one in progress.standings)
+    return not is_restarting and all(
+        one.is_assigned and any(step.time_us > healed_us for step in one.advances) for one in behind
+    )

@@ -8,12 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.kafka.application.checker import ALLOWANCES
-from fencepost.harness.application.deployment.checking_commands import CheckingCommands
-from fencepost.harness.application.deployment.course import Course, Outputs
-from fencepost.harness.runtime.shell import ShellCommand
-from fencepost.harness.simulation.spec import RunSpec, check_shape
+from fencepost.harness.application.deployment.description import Deployment, Expectations, Pipeline
+from fencepost.harness.simulation.spec import check_shape
 from fencepost.harness.wire.contents import ContentSpec
-from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic
+from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic, WireSpec, wire_spec
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -93,7 +91,7 @@ def read_time_us(name: str, given: str | float) -> int:
     return round(seconds * 1_000_000)
 
 
-def read_pipeline(text: str) -> list[str]:
+def read_pipeline(text: str) -> Pipeline:
     """Read `INPUTS:OUTPUTS`. A side is topics with commas between them, or empty for the ids that a command prints."""
     sides = [[topic.strip() for topic in side.split(",")] if side else [] for side in text.split(":")]
     topics = [topic for side in sides for topic in side]
@@ -102,7 +100,7 @@ def read_pipeline(text: str) -> list[str]:
             f"pipeline {text!r:.60}: write INPUT:OUTPUT with different topics, such as orders:invoices or "
             "orders:invoices,orders.dlq"
         )
-    return [",".join(side) for side in sides]
+    return Pipeline(*map(tuple, sides))
 
 
 def read_allowances(allow: Iterable[str]) -> list[str]:
@@ -117,72 +115,50 @@ def read_allowances(allow: Iterable[str]) -> list[str]:
     return names
 
 
-def read_course(
-    pipelines: Iterable[str],
-    expect: str,
-    baseline: Outputs | None,
-    allow: Iterable[str],
-    recover_within: str | float | None,
-) -> Course:
-    """Read what is expected of the application. Raises InputError."""
-    sides, allowances = list(map(read_pipeline, several(pipelines))), read_allowances(allow)
-    within_us = None if recover_within is None else read_time_us("--recover-within", recover_within)
-    return Course(sides, expect, baseline, allowances, within_us)
-
-
-def read_commands(
-    verify: str | None, input_ids: str | None, output_ids: str | None, timeout: str | float, variables: dict[str, str]
-) -> CheckingCommands:
-    """Read the command lines that check the application. Raises InputError."""
-
-    def shell(option: str, text: str | None) -> ShellCommand | None:
-        return None if text is None else ShellCommand(option, text)
-
-    return CheckingCommands(
-        shell("--verify", verify),
-        shell("--input-ids", input_ids),
-        shell("--output-ids", output_ids),
-        read_time_us("--timeout", timeout) / 1_000_000,
-        variables,
+def wire_spec_of(deployment: Deployment, seed: int) -> WireSpec:
+    """Return the spec of a run, with a new salt for its hashes. Raises InputError if a shape or a bug does not fit."""
+    cluster, expected = deployment.cluster, deployment.expected
+    spec = wire_spec(
+        seed,
+        brokers=cluster.brokers,
+        instances=len(deployment.instances),
+        mode=cluster.mode,
+        properties=dict(cluster.properties),
+        topics=cluster.topics,
+        first_broker_id=cluster.first_broker_id,
     )
+    shape = replace(
+        spec.run.shape, controllers=cluster.controllers, zookeepers=cluster.zookeepers, combined=cluster.combined
+    )
+    check_shape(shape, "the cluster")
+    composer_with(cluster.bugs, cluster.mode)
+    run = replace(spec.run, shape=shape, excuses=not cluster.strict, bugs=cluster.bugs)
+    related = tuple(dict.fromkeys([*expected.topics, *deployment.fed]))
+    contents = ContentSpec(secrets.token_hex(16), expected.key, related, has_bodies=True)
+    return replace(spec, run=run, contents=contents, users=cluster.users.passwords)
 
 
-def checked_run(run: RunSpec, bugs: Iterable[str]) -> RunSpec:
-    """Return the spec with these known bugs. Raises InputError if its shape or a bug does not fit."""
-    check_shape(run.shape, "the cluster")
-    composer_with(names := tuple(several(bugs)), run.mode)
-    return replace(run, bugs=names)
-
-
-def contents_of(course: Course, key: str) -> ContentSpec:
-    """Return what the history says about the records: hashes with a new salt, and more for the pipelines' topics."""
-    related = (topic for pipeline in course.pipelines for side in pipeline for topic in side.split(","))
-    return ContentSpec(secrets.token_hex(16), key, tuple(filter(None, related)), has_bodies=True)
-
-
-def check_combination(course: Course, commands: CheckingCommands) -> None:
+def check_combination(expected: Expectations) -> None:
     """Refuse pipelines, expectations and commands that do not fit together."""
     for side, option, command, example in (
-        (0, "--input-ids", commands.input_ids, ":events"),
-        (1, "--output-ids", commands.output_ids, "orders:"),
+        (0, "--input-ids", expected.input_ids, ":events"),
+        (1, "--output-ids", expected.output_ids, "orders:"),
     ):
-        open_ended = [":".join(pipeline) for pipeline in course.pipelines if not pipeline[side]]
+        open_ended = [pipeline for pipeline in expected.pipelines if not pipeline[side]]
         if open_ended and command is None:
             raise InputError(f"pipeline {open_ended[0]}: name a topic on both sides, or give {option} COMMAND")
         if command is not None and len(open_ended) != 1:
             raise InputError(
                 f"{option}: it needs exactly one pipeline with that side empty, such as --pipeline {example}"
             )
-    if course.expect not in ("each", "baseline", "final"):
-        raise InputError(f"expect {course.expect!r:.60}: it must be each, baseline or final")
-    if course.expect != "each" and not course.pipelines:
-        raise InputError(f"--expect {course.expect}: use it with --pipeline, which names the outputs to compare")
-    if course.expect == "final" and commands.output_ids is not None:
+    if expected.expect not in ("each", "baseline", "final"):
+        raise InputError(f"expect {expected.expect!r:.60}: it must be each, baseline or final")
+    if expected.expect != "each" and not expected.pipelines:
+        raise InputError(f"--expect {expected.expect}: use it with --pipeline, which names the outputs to compare")
+    if expected.expect == "final" and expected.output_ids is not None:
         raise InputError(
             "--expect final: it compares the values of keys, and --output-ids prints only ids; use --verify"
         )
-    if course.expect == "each" and course.baseline is not None:
-        raise InputError("baseline: use it with expect='baseline' or expect='final'")
 
 
 def typed_fault(line: str) -> dict[str, Any]:

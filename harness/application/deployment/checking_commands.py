@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.deployment.course import Course, Verification
-from fencepost.harness.application.processes.instances import RUN_DIR
+from fencepost.harness.application.processes.command import placeholders_in
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.runtime.shell import TAIL_BYTES, Finished, ShellCommand
 from fencepost.histories.plurals import count
@@ -86,11 +86,11 @@ class CheckingCommands:
         return _ids(finished.stdout)
 
     def _run(self, command: ShellCommand, servers: str) -> Finished:
-        is_check = command is self.verify
+        is_check, variables = command is self.verify, {**self.variables, "KAFKA_BOOTSTRAP_SERVERS": servers}
         return command.run(
-            {"bootstrap": servers} | ({"run_dir": self.variables[RUN_DIR]} if RUN_DIR in self.variables else {}),
+            placeholders_in(variables),
             self.limit_s,
-            environment={**os.environ, **self.variables, "KAFKA_BOOTSTRAP_SERVERS": servers},
+            environment={**os.environ, **variables},
             keep_bytes=TAIL_BYTES if is_check else _MOST_ID_BYTES,
             merges_output=is_check,
         )

@@ -1,12 +1,13 @@
 """What the harness knows about an application's run, beside its history. It goes into the history's header."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.requested import with_claims
+from fencepost.harness.application.deployment.description import Deployment, Expectations
 from fencepost.harness.application.processes.signalled import Signalled
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
@@ -29,25 +30,18 @@ class Verification(NamedTuple):
 
 @dataclass(slots=True)
 class Course:
-    """What was asked of the application, and what became of its processes."""
+    """What became of a deployment in one run."""
 
-    #: [inputs, outputs]. Each is topics with commas between them, or "" for ids from a command.
-    pipelines: list[list[str]] = field(default_factory=list)
-    #: `each`, `baseline` or `final`. With the last two and no `baseline`, this is itself a run without faults.
-    expect: str = "each"
+    deployment: Deployment = field(default_factory=Deployment)
+    #: The outputs of a run without faults. If the deployment needs them and there are none, this is such a run.
     baseline: Outputs | None = None
-    #: Such as `duplicates` and `duplicates:orders`.
-    allow: list[str] = field(default_factory=list)
-    recover_within_us: int | None = None
-    #: `--verify` was given.
-    has_verify: bool = False
     #: The groups that are known to commit offsets, even if a fault keeps them from their first.
     committing: list[str] = field(default_factory=list)
-    #: The topics of `--feed`, which it must read.
-    fed: list[str] = field(default_factory=list)
 
     #: Each scenario, with the indexes of its faults.
     scenarios: list[tuple[str, range]] = field(default_factory=list)
+    #: The instances that a scenario was aimed at, by the index of its first fault, if it was meant for one group.
+    aimed: dict[int, Sequence[int]] = field(default_factory=dict)
     #: The indexes of the faults that the caller knows were skipped.
     refused: set[int] = field(default_factory=set)
     #: What the faults for its processes have done. None if Fencepost has not started it.
@@ -66,8 +60,6 @@ class Course:
     was_stopped: bool = False
     #: It was meant to run until it had caught up, so it must not end before that.
     must_catch_up: bool = False
-    #: It was meant to run until it is stopped, so an early exit with input left is not on purpose.
-    is_service: bool = False
 
     #: It ran inside the simulation, and was stopped with this message for what cannot be simulated.
     is_virtual: bool = False
@@ -100,6 +92,14 @@ class Course:
     #: The last lines that it printed, and how often an instance was started again.
     output: list[str] = field(default_factory=list)
     restarts: int = 0
+    #: The instances that had stalled when it was stopped, and where they waited, a line for each place.
+    stuck: Sequence[int] = ()
+    waits: list[str] = field(default_factory=list)
+
+    @property
+    def expected(self) -> Expectations:
+        """What the application must do."""
+        return self.deployment.expected
 
     def note_failures(self, failures: Iterable[str]) -> None:
         """Note how commands of the user have failed, a line each. The verdict cannot be valid then."""
@@ -111,20 +111,21 @@ class Course:
 def running_facts(execution: WireExecution, course: Course, healed_us: list[int]) -> dict[str, Any]:
     """Return what is known while the application runs. healed_us: the times at which the user ended all faults."""
     return {
-        "pipelines": course.pipelines,
-        "allow": course.allow,
-        "expect": course.expect,
+        "pipelines": [pipeline.sides for pipeline in course.expected.pipelines],
+        "allow": list(course.expected.allow),
+        "expect": course.expected.expect,
         "hosts": [host.node_id for host in execution.hosts],
         "own_client": OWN_CLIENT_ID,
         "first_event": course.first_event,
         "last_event": course.last_event,
         "healed_us": healed_us,
         "must_catch_up": course.must_catch_up,
-        "is_service": course.is_service,
+        "is_service": course.deployment.runs_until_stopped,
         "committing": course.committing or None,
-        "fed": course.fed or None,
-        "recover_within_us": course.recover_within_us,
-        "has_verify": course.has_verify,
+        "fed": course.deployment.fed or None,
+        "services": [service.name for service in course.deployment.instances if service.name] or None,
+        "recover_within_us": course.expected.recover_within_us,
+        "has_verify": course.expected.verify is not None,
     }
 
 

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from fencepost.histories.event import OK, Event
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppFetchOffsets, AppRequest, GroupGeneration, Injected
+from fencepost.nemesis.core.events import APPLICATION, EXITED
 
 Faults = list[dict[str, Any]]
 #: The longest wait for a timeout of the application, such as its session timeout.
@@ -14,18 +15,54 @@ _LONGEST, _LONGEST_US = "3m", 180_000_000
 _USUAL_TIMEOUT_US, _BEYOND_TIMEOUT_US = 60_000_000, 5_000_000
 
 
-class Layout(NamedTuple):
-    """brokers, hosts: the node ids of the brokers and of the instances.
+class Aim(NamedTuple):
+    """The work that a scenario waits for. Without any field, that is the first request of any kind.
 
-    output: the output side of the first pipeline, as in `Course`; None without one.
-    prefix: makes the names of a scenario's faults unique. timeout_us: the longest of the clients' timeouts, if known.
+    label: the name of the service or the group, if the scenario is run for several.
+    service: only the requests of this service count.
+    instances: only those of these instances count; for a command whose instances do different work.
+    group: only its commits count.
+    input: only fetches from this topic count.
+    output: only writes to this topic count. It is empty if the work has no output in Kafka.
+    """
+
+    label: str = ""
+    service: str = ""
+    instances: Sequence[int] = ()
+    group: str | None = None
+    input: str | None = None
+    output: str | None = None
+
+    def narrowed(self, step: str) -> str:
+        """Return a step of the application with the topic or the group that it is to concern."""
+        if step == "working" and (self.input or self.output):
+            step = "fetched" if self.input else "producing"
+        subjects = {
+            "fetched": self.input,
+            **dict.fromkeys(("producing", "acknowledged"), self.output),
+            **dict.fromkeys(("sending-commit", "committing", "committed"), self.group),
+        }
+        return f"{step}:{subjects[step]}" if subjects.get(step) else step
+
+
+class Layout(NamedTuple):
+    """What a scenario needs to know of a run.
+
+    brokers: their node ids.
+    hosts: the node ids of the instances that it is aimed at.
+    prefix: makes the names of its faults unique.
+    timeout_us: the longest of the clients' timeouts, if known.
+    grace_us: the time that these instances have after SIGTERM.
+    has_other_hosts: the requests of further instances must not trigger it.
     """
 
     brokers: Sequence[int]
     hosts: Sequence[int]
-    output: str | None
-    prefix: str
+    aim: Aim = Aim()
+    prefix: str = ""
     timeout_us: int | None = None
+    grace_us: int = 0
+    has_other_hosts: bool = False
 
 
 class Habit(NamedTuple):
@@ -72,24 +109,44 @@ class Scenario(NamedTuple):
             return "its consumers have no backlog"
         return "it ends before the scenario does" if self.takes_time else None
 
-    def point(self, layout: Layout) -> str:
+    def point(self, aim: Aim) -> str:
         """Return the step of the application that it waits for."""
-        return str(_first_trigger(self.faults(layout))["point"])
+        step = str(_first_trigger(self.faults(Layout([1], [0], aim)))["point"]).removeprefix(APPLICATION)
+        return APPLICATION + aim.narrowed(step)
 
 
 class Occurrence(NamedTuple):
-    """A scenario that hits this occurrence of its step; 1 is the first. timeout_us: as in `Layout`."""
+    """A scenario that hits one occurrence of its step.
+
+    number: 1 is the first.
+    timeout_us: as in `Layout`.
+    aim: None for the output of the first pipeline.
+    """
 
     name: str
     number: int = 1
     timeout_us: int | None = None
+    aim: Aim | None = None
 
     def faults(self, layout: Layout) -> Faults:
         """Return its faults, as a schedule file has them."""
-        faults = SCENARIOS[self.name].faults(layout._replace(timeout_us=self.timeout_us or layout.timeout_us))
+        scenario = SCENARIOS[self.name]
+        faults = scenario.faults(layout._replace(timeout_us=self.timeout_us or layout.timeout_us))
+        trigger = _first_trigger(faults)
+        trigger["point"] = scenario.point(layout.aim)
+        if layout.has_other_hosts:
+            trigger["peers"] = list(layout.hosts)
         if self.number > 1:
-            _first_trigger(faults)["count"] = self.number
+            trigger["count"] = self.number
         return faults
+
+
+def faults_from_json(faults: Sequence[Any]) -> list[Any]:
+    """Return the faults of a run, in which JSON has turned each `Occurrence` into a list."""
+    return [
+        Occurrence(*one[:3], *(aim and Aim(*aim) for aim in one[3:])) if isinstance(one, list) else one
+        for one in faults
+    ]
 
 
 def _first_trigger(faults: Faults) -> dict[str, Any]:
@@ -105,13 +162,9 @@ def _after(name: str, edge: str, delay: str) -> dict[str, Any]:
     return {"at_point": {"point": f"fault:{edge}", "after": name, "delay": delay}}
 
 
-def _output(point: str, layout: Layout) -> str:
-    return point if not layout.output or "," in layout.output else f"{point}:{layout.output}"
-
-
 def _crash_before_commit(layout: Layout) -> Faults:
     """A write outside Kafka cannot be seen, but it comes before the commit."""
-    point = {None: "processed", "": "sending-commit"}.get(layout.output) or _output("acknowledged", layout)
+    point = {None: "processed", "": "sending-commit"}.get(layout.aim.output, "acknowledged")
     return [_fault("kill", _at(point), "peer", "200ms")]
 
 
@@ -122,7 +175,7 @@ def _fault(kind: str, when: dict[str, Any], target: str, duration: str | None = 
 def _unreplicated_tail(layout: Layout) -> Faults:
     cut, death = f"{layout.prefix}cut", f"{layout.prefix}death"
     return [
-        _fault("cut-roles", _at(_output("producing", layout)), "here", "500ms", name=cut, others="brokers"),
+        _fault("cut-roles", _at("producing"), "here", "500ms", name=cut, others="brokers"),
         # Without power, the host does not deliver the rest of its responses to the followers either.
         _fault("power-loss", _after(cut, "began", "499ms"), f"struck {cut}", "8s", name=death),
         # The host resets the old connections when it is back. Otherwise clients would wait for their request timeout.
@@ -140,11 +193,12 @@ def _rolling_restart(layout: Layout) -> Faults:
 
 
 def _deploy(layout: Layout) -> Faults:
-    """An instance that ignores SIGTERM is killed when its successor starts. The next follows a second later."""
+    """An instance is replaced when it has exited, or is killed after its grace period. The next follows in a second."""
     faults, when = [], _at("working")
     for place, host in enumerate(layout.hosts):
-        faults.append(_fault("shutdown", when, f"node {host}", "5s", name=f"{layout.prefix}{place}"))
-        when = _after(f"{layout.prefix}{place}", "ended", "1s")
+        name, exited = f"{layout.prefix}{place}", {"point": EXITED, "peers": [host], "delay": "1s"}
+        faults.append(_fault("shutdown", when, f"node {host}", f"{layout.grace_us}us", name=name, until=exited))
+        when = _after(name, "ended", "1s")
     return faults
 
 
@@ -160,10 +214,10 @@ def _outage(layout: Layout) -> Faults:
 
 def _retention(layout: Layout) -> Faults:
     """The instance is killed, because a running client has fetched ahead and would not notice."""
-    name = f"{layout.prefix}away"
+    name, topic = f"{layout.prefix}away", {"topic": layout.aim.input} if layout.aim.input else {}
     return [
         _fault("kill", _at("committed"), "peer", "2s", name=name),
-        {"kind": "retention", **_after(name, "began", "1900ms")},
+        {"kind": "retention", **topic, **_after(name, "began", "1900ms")},
     ]
 
 
@@ -203,7 +257,7 @@ SCENARIOS = {
     "lost-ack": Scenario(
         "A write is appended, and its acknowledgement is lost.",
         "produce with acks=1 or acks=all",
-        lambda layout: [_fault("reset", _at(_output("acknowledged", layout)), "here", others="clients")],
+        lambda layout: [_fault("reset", _at("acknowledged"), "here", others="clients")],
         requires=PRODUCING,
     ),
     "unreplicated-tail": Scenario(
@@ -266,8 +320,8 @@ SCENARIOS = {
         requires=TRANSACTIONS,
     ),
     "deploy": Scenario(
-        "The instances get SIGTERM and are replaced, one by one.",
-        "produce or fetch, and run for 6 s for each instance",
+        "The instances get SIGTERM and are replaced, one by one. Each has its grace period.",
+        "produce or fetch, and run until each instance is replaced",
         _deploy,
         requires=WRITING,
         kills=True,
@@ -299,11 +353,22 @@ SCENARIOS = {
 
 
 class Schedule(NamedTuple):
-    """faults: the arguments of `LiveCluster.inject`. is_optional: it is one of `all`, and need not apply."""
+    """The faults for one run.
+
+    faults: the arguments of `LiveCluster.inject`.
+    is_optional: it is one of `all`, and need not apply.
+    aim: that of a scenario. Until the application's work is known, it has at most the label that the user gave.
+    """
 
     name: str
     faults: Sequence[Any]
     is_optional: bool = False
+    aim: Aim = Aim()
+
+    @property
+    def title(self) -> str:
+        """Its name, with the service or the group that it is aimed at."""
+        return f"{self.name}:{self.aim.label}" if self.aim.label else self.name
 
     @property
     def instances(self) -> int:

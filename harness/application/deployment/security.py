@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from fencepost.harness.application.processes.output_tail import PASSWORDS, printed_forms
+from fencepost.harness.application.processes.output_tail import printed_forms
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.gateway import LOGIN_REQUESTS
 from fencepost.harness.wire.security.mechanisms import PLAIN
@@ -77,7 +77,7 @@ def _pair(text: str) -> tuple[str, str]:
 
 
 class Security:
-    """What clients need to connect. Until `close`, the passwords are hidden in what the user's commands print.
+    """What clients need to connect.
 
     hosts: the cluster's names. variables: for the environment of those commands; they have no password.
     Raises InputError.
@@ -92,8 +92,6 @@ class Security:
         self.fields = {"security_protocol": self.protocol, **{name: str(path) for name, path in files.items()}}
         self.variables = {f"FENCEPOST_{name.upper()}": value for name, value in self.fields.items()}
         self._first_user = next(iter(users.passwords.items()), None)
-        self._passwords = [form for password in users.passwords.values() for form in printed_forms(password)]
-        PASSWORDS.extend(self._passwords)
 
     def client_properties(self) -> dict[str, str]:
         """Return the properties with which a client connects as the first user, by librdkafka's names."""
@@ -112,8 +110,6 @@ class Security:
 
     def close(self) -> None:
         """Delete the files."""
-        while self._passwords:
-            PASSWORDS.remove(self._passwords.pop())
         if self.authority is not None:
             self.authority.close()
 

@@ -2,48 +2,25 @@
 
 import contextlib
 import os
-import re
-import shutil
 import signal
 import subprocess
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
+from fencepost.checkers.kafka.application.facts import instance_name
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.application.processes.output_tail import STDOUT, Guard, last_lines
+from fencepost.harness.application.processes.command import Command, filled, placeholders_in
+from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.application.processes.signalled import Miss, Signalled, is_process_fault
+from fencepost.harness.application.processes.waits import waits_in
 from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.harness.wire.recording import Kind
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
-#: After SIGTERM, a process has this long to end.
-STOP_S = 10
-RUN_DIR = "FENCEPOST_RUN_DIR"
 _HOST_EVENTS = ("node-started", "node-stopped", "node-paused", "node-resumed")
-#: With this trap, a shell that gets SIGTERM waits for its program, which can then end cleanly.
-_PATIENT_SHELL = "trap exit TERM; "
-_SHELL_OPERATOR = re.compile(r"[;&|\n]")
-
-
-class Command(NamedTuple):
-    """words: the program and its arguments, or a line for the shell.
-
-    output: the file descriptor that gets its standard output; None shows neither output.
-    guard: is entered for each write to the terminal.
-    restarts: how often an instance that fails is started again. variables: more of the environment, by instance.
-    listener: gets an instance's number and whole lines of its standard output, in place of `output`.
-    on_exit: gets its number and exit code after these lines, if no fault has ended the process.
-    """
-
-    words: Sequence[str] | ShellCommand
-    output: int | None = STDOUT
-    restarts: int = 0
-    guard: Guard = contextlib.nullcontext
-    variables: Sequence[Mapping[str, str]] = ()
-    listener: Callable[[int, list[bytes]], None] | None = None
-    on_exit: Callable[[int, int], None] | None = None
 
 
 class Process(Protocol):
@@ -83,22 +60,29 @@ class Instance:
 
 
 class Supervisor(ABC):
-    """Runs the first `number` instances. No process is left after `close`.
+    """Runs a command on the instances with these numbers. No process is left after `close`.
 
     failures: how they failed, a line each.
     variables: further ones for the environment.
     has_ended: an instance has failed, or all that were started have ended by themselves.
+    stuck: the instances that `close` asks where they wait.
+    waits: their answers, a line for each place.
     """
 
-    def __init__(self, server: ClusterServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
+    def __init__(
+        self, server: ClusterServer, command: Command, numbers: Sequence[int], variables: Mapping[str, str]
+    ) -> None:
         self._server, self._command, self._variables = server, command, variables
         self.failures: list[str] = []
+        self.stuck: Sequence[int] = ()
+        self.waits: list[str] = []
         self._signalled: list[Signalled] = []
         self._is_closing = self.has_ended = False
         with server.locked() as execution:
             self._instances = {
                 host.node_id: Instance(index, host.running, host.paused)
-                for index, host in enumerate(execution.hosts[:number])
+                for index, host in enumerate(execution.hosts)
+                if index in numbers
             }
             execution.recorder.subscribe(self._on_event)
 
@@ -106,6 +90,25 @@ class Supervisor(ABC):
     def restarts(self) -> int:
         """How often an instance was started again."""
         return sum(max(0, instance.starts - 1) for instance in self._instances.values())
+
+    @property
+    def service(self) -> str:
+        """The name of its service, or nothing."""
+        return self._command.service
+
+    @property
+    def running(self) -> list[int]:
+        """The instances that have a process which is not paused."""
+        return [one.number for one in self._instances.values() if one.is_running and not one.is_paused]
+
+    def run_for(self, number: int, command: ShellCommand, limit_s: float) -> str | None:
+        """Run a command with the variables and placeholders of an instance. Return how it has failed, or None."""
+        values, variables = self._context_of(number)
+        finished = command.run(values, limit_s, environment={**os.environ, **variables}, merges_output=True)
+        if finished.code == 0:
+            return None
+        said = "".join(f" (its last line: {line.strip()})" for line in last_lines(finished.stdout)[-1:])
+        return f"{command.option}: the command {finished.no_result or f'exited with code {finished.code}'}{said}"
 
     def signalled(self) -> list[Signalled]:
         """Return what has become of the faults that were to kill, stop or pause the processes."""
@@ -192,9 +195,11 @@ class Supervisor(ABC):
         if process is not None and (code := process.poll()) is not None:
             self._signal(instance, signal.SIGKILL)  # its children
             self._read_last_lines(instance)
-            with self._server.locked():
+            with self._server.locked() as execution:
                 instance.process = None
                 self._note_end(instance, code)
+                if instance.stop is not None:
+                    execution.take(Kind.EXITED, instance.number)
             self._on_processes_changed()
         if (
             instance.process is None
@@ -211,17 +216,29 @@ class Supervisor(ABC):
         instance.failures += code != 0
         instance.is_done = code == 0 or instance.failures > self._command.restarts
         if code != 0 and instance.is_done:
-            self.failures.append(_failure(instance, code))
+            self.failures.append(self._failure(instance, code))
+
+    def _failure(self, instance: Instance, code: int) -> str:
+        how = f"exited with code {code}" if code > 0 else f"was ended by signal {-code}"
+        return f"the command failed: {instance_name(instance.number, self.service)} {how}"
+
+    def _note_waits(self, number: int, dump: str) -> None:
+        is_alone = len(self._server.execution.hosts) == 1
+        who = "" if is_alone else f"{instance_name(number, self.service)}: "
+        self.waits += [who + line for line in waits_in(dump)]
+
+    def _context_of(self, number: int) -> tuple[dict[str, str], dict[str, str]]:
+        """Return the values of an instance's placeholders, and its further environment variables."""
+        command, servers = self._command, self._server.bootstrap_servers(number)
+        own = {**self._variables, "KAFKA_BOOTSTRAP_SERVERS": servers, "FENCEPOST_INSTANCE": str(number)}
+        own |= {"FENCEPOST_SERVICE": command.service} if command.service else {}
+        own |= command.variables[number] if command.variables else {}
+        values = placeholders_in(own)
+        return values, own | {name: filled(value, values) for name, value in command.environment.pairs}
 
     def _start(self, instance: Instance) -> None:
-        servers = self._server.bootstrap_servers(instance.number)
-        values = {"bootstrap": servers, "instance": str(instance.number)}
-        words = _words(
-            self._command, values | {"run_dir": self._variables[RUN_DIR]} if RUN_DIR in self._variables else values
-        )
-        own = {"KAFKA_BOOTSTRAP_SERVERS": servers, "FENCEPOST_INSTANCE": str(instance.number)}
-        own |= self._command.variables[instance.number] if self._command.variables else {}
-        process = self._spawn(instance, words, {**self._variables, **own})
+        values, variables = self._context_of(instance.number)
+        process = self._spawn(instance, self._command.words_with(values), variables)
         with self._server.locked():
             instance.process, instance.starts, instance.is_killed = process, instance.starts + 1, not instance.is_up
             instance.started_s = self._server.monotonic_s()
@@ -233,7 +250,7 @@ class Supervisor(ABC):
         instances = self._instances.values()
         for instance in instances:
             self._signal(instance, signal.SIGTERM, signal.SIGCONT)
-        deadline = self._server.monotonic_s() + STOP_S
+        deadline = self._server.monotonic_s() + self._command.grace_us / 1_000_000
         for instance in instances:
             if instance.process is not None:
                 with contextlib.suppress(subprocess.TimeoutExpired):
@@ -241,7 +258,7 @@ class Supervisor(ABC):
                     if code not in (0, -signal.SIGTERM, 128 + signal.SIGTERM) and not (
                         instance.is_killed or self.failures
                     ):
-                        self.failures.append(_failure(instance, code))
+                        self.failures.append(self._failure(instance, code))
                 if instance.stop is not None and instance.is_running:
                     instance.stop.miss = Miss.IGNORED
                 self._signal(instance, signal.SIGKILL)
@@ -257,16 +274,3 @@ def start_program(words: Sequence[str], variables: Mapping[str, str], **options:
     except (OSError, ValueError) as error:
         name, why = " ".join(last_lines(words[0])), getattr(error, "strerror", None) or error
         raise InputError(f"{name}: the command cannot be started: {why}") from None
-
-
-def _words(command: Command, values: Mapping[str, str]) -> list[str]:
-    if isinstance(command.words, ShellCommand):
-        *shell, script = command.words.words(values)
-        is_one_program = not _SHELL_OPERATOR.search(script) and shutil.which(script.split()[0])
-        return [*shell, ("exec " if is_one_program else _PATIENT_SHELL) + script]
-    return [re.sub(r"\{(\w+)\}", lambda found: values.get(found[1], found[0]), word) for word in command.words]
-
-
-def _failure(instance: Instance, code: int) -> str:
-    how = f"exited with code {code}" if code > 0 else f"was ended by signal {-code}"
-    return f"the command failed: instance {instance.number} {how}"

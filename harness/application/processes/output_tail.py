@@ -7,7 +7,7 @@ import os
 import re
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager
 from urllib.parse import quote, quote_plus
 
@@ -17,6 +17,7 @@ _READ_BYTES = 1 << 16
 #: A process that has escaped may keep a pipe open, so its end is awaited only for this long.
 _DRAIN_S, _DRAIN_LINES_S = 1, 10
 MAX_LINE_BYTES = 1 << 20
+_MOST_DIVERTED_BYTES = 8 << 20
 #: What comes before a secret, and the secret: `password=x`, `"api_key": "x"`, `Bearer x`, `scheme://user:x@`,
 #: and the URL of a control port.
 _SECRET = re.compile(
@@ -25,11 +26,18 @@ _SECRET = re.compile(
     r"|(://127\.0\.0\.1:\d+/)[0-9a-f]{32}\b",
     re.IGNORECASE,
 )
+#: An option that a secret follows.
+SECRET_OPTION = re.compile(r"(?:^|\s)--?[\w-]*(?:password|passwd|secret|token|api-?key)[\w-]*(?:\s|$)", re.IGNORECASE)
 
 #: The `printed_forms` of those of the clusters that are running in this process.
 PASSWORDS: list[str] = []
 #: To hide a shorter one in all that is passed on would garble the output, and give the password away.
 _SHORTEST_HIDDEN = 4
+#: The names of variables that may hold a secret, and of those that surely do.
+_DOUBTFUL_NAME = re.compile(r"pass|pwd|secret|token|key|credential|auth", re.IGNORECASE)
+_SECRET_NAME = re.compile(r"(?:password|passwd|_pass|secret|token|(?:api|access|private|secret)_?key)$", re.IGNORECASE)
+#: Only its name can show that a shorter value is a secret.
+_SHORTEST_TOKEN = 8
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 
 #: Makes a context in which the terminal may be written to.
@@ -38,7 +46,7 @@ Guard = Callable[[], AbstractContextManager[None]]
 
 def last_lines(text: str) -> list[str]:
     """Return the last lines that are not blank, of bounded length, and without colours or what looks like a secret."""
-    text = _without_passwords(text.encode(errors="replace")).decode(errors="replace")
+    text = without_passwords(text.encode(errors="replace")).decode(errors="replace")
     lines = [line.rstrip() for line in _COLOUR.sub("", text).splitlines() if line.strip()][-LINES:]
     return [without_secrets(line[: 10 * LINE_LENGTH])[:LINE_LENGTH] for line in lines]
 
@@ -61,6 +69,33 @@ def printed_forms(password: str) -> list[str]:
     # Output is taken line by line.
     lines = [line for line in map(str.strip, password.splitlines()) if len(line) >= _SHORTEST_HIDDEN]
     return list(dict.fromkeys([password, *in_json, in_go, *in_python, *in_shell, *in_web, *lines]))
+
+
+def secrets_of(name: str, value: str) -> list[str]:
+    """Return what to hide of a variable that the user sets for a service. In doubt, that is all of it."""
+    is_token = len(value) >= _SHORTEST_TOKEN and not (value.isalpha() or os.path.exists(value))
+    if not (is_token or _DOUBTFUL_NAME.search(name)):
+        return []
+    parts = [found[0][len(found[found.lastindex or 0]) :].strip("\"'") for found in _SECRET.finditer(value)]
+    return [value, *parts]
+
+
+def inherited_secrets() -> list[str]:
+    """Return what to hide of our own environment, which every command inherits."""
+    named = [value for name, value in os.environ.items() if _SECRET_NAME.search(name)]
+    return [value for value in named if len(value) >= _SHORTEST_TOKEN and value.isprintable()]
+
+
+@contextlib.contextmanager
+def hiding(secrets: Iterable[str]) -> Iterator[None]:
+    """Hide these texts in what the user's commands print."""
+    forms = [form for secret in secrets for form in printed_forms(secret)]
+    PASSWORDS.extend(forms)
+    try:
+        yield
+    finally:
+        for form in forms:
+            PASSWORDS.remove(form)
 
 
 def show(data: bytes, destination: int, guard: Guard) -> None:
@@ -97,7 +132,8 @@ class LinePipe:
         os.close(source)
 
 
-def _without_passwords(data: bytes) -> bytes:
+def without_passwords(data: bytes) -> bytes:
+    """Return output with stars for the secrets that are being hidden."""
     for password in sorted(PASSWORDS, key=len, reverse=True):
         data = data.replace(password.encode(), b"***")
     return data
@@ -112,6 +148,7 @@ class OutputTail:
     def __init__(self, destination: int | None, guard: Guard) -> None:
         self.lines: deque[str] = deque(maxlen=LINES)
         self._guard = guard
+        self._diverted: bytearray | None = None
         self._threads: list[threading.Thread] = []
         self.stdout, self.stderr = self._pipe_to(destination), self._pipe_to(destination and STDERR)
 
@@ -121,6 +158,15 @@ class OutputTail:
         os.close(self.stderr)
         for thread in self._threads:
             thread.join(_DRAIN_S)
+
+    @contextlib.contextmanager
+    def diverted(self) -> Iterator[bytearray]:
+        """Yield a buffer that gets the whole lines of both outputs. They are neither kept nor passed on."""
+        self._diverted = bytearray()
+        try:
+            yield self._diverted
+        finally:
+            self._diverted = None
 
     def _pipe_to(self, destination: int | None) -> int:
         source, inlet = os.pipe()
@@ -143,6 +189,9 @@ class OutputTail:
         os.close(source)
 
     def _take(self, kept: bytes, shown: bytes, destination: int | None) -> None:
+        if (diverted := self._diverted) is not None:
+            diverted += kept[: _MOST_DIVERTED_BYTES - len(diverted)]
+            return
         self.lines.extend(last_lines(kept.decode(errors="replace")))
         if shown and destination is not None:
-            show(_without_passwords(shown), destination, self._guard)
+            show(without_passwords(shown), destination, self._guard)

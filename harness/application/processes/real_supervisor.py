@@ -12,14 +12,13 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import (
-    STOP_S,
-    Command,
     Instance,
     Process,
     Supervisor,
@@ -27,6 +26,7 @@ from fencepost.harness.application.processes.instances import (
 )
 from fencepost.harness.application.processes.output_tail import LinePipe, OutputTail
 from fencepost.harness.application.processes.signalled import Miss, Signalled
+from fencepost.harness.application.processes.stack_dumps import dump_stacks, with_probe
 from fencepost.harness.application.processes.survivors import SurvivorWatch
 from fencepost.harness.real.system.signals import deferred
 from fencepost.harness.wire.server import WireServer
@@ -34,6 +34,8 @@ from fencepost.histories.event import Event
 
 #: The end of a process is noticed within this time. Each look costs CPU, which many runs at once lack.
 _POLL_S = 0.1
+#: The limit for a command that kills, pauses or resumes an instance.
+_CONTROL_S = 20
 _MARK = "FENCEPOST_EXEC"
 #: Kills the groups whose ids it has read once its input ends, as it does even if Fencepost is killed.
 _WATCHDOG = 'groups=; while read -r line; do groups=$line; done; [ -z "$groups" ] || kill -KILL $groups'
@@ -42,13 +44,18 @@ _WATCHDOG = 'groups=; while read -r line; do groups=$line; done; [ -z "$groups" 
 class RealSupervisor(Supervisor):
     """Looks after the processes in a thread of its own."""
 
-    def __init__(self, server: WireServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
+    def __init__(
+        self, server: WireServer, command: Command, numbers: Sequence[int], variables: Mapping[str, str]
+    ) -> None:
         self._mark = secrets.token_hex(8)
-        self._watches = [SurvivorWatch(server, index, f"{_MARK}={self._mark}".encode()) for index in range(number)]
+        mark = f"{_MARK}={self._mark}".encode()
+        self._watches = {number: SurvivorWatch(server, number, mark, command.controls) for number in numbers}
+        #: The instances for whose process the command `kill` has yet to run, and those that `pause` has paused.
+        self._to_kill, self._to_resume = set[int](), set[int]()
         self._is_due, self._is_over = threading.Event(), threading.Event()
         with server.locked():
-            super().__init__(server, command, number, variables)
-            for index, watch in enumerate(self._watches):
+            super().__init__(server, command, numbers, variables)
+            for index, watch in self._watches.items():
                 server.watchers.setdefault(index, []).append(watch)
         self._tail = OutputTail(command.output, command.guard)
         self._lines: dict[int, LinePipe] = {}
@@ -97,17 +104,24 @@ class RealSupervisor(Supervisor):
         with _uninterrupted():
             with self._server.locked():
                 self._is_closing = True
-                for watch in self._watches:
+                for watch in self._watches.values():
                     watch.on_resume()
             self._is_due.set()
             if self._thread.is_alive():
                 self._thread.join()
+            self._ask_for_stacks()
             self._end_processes()
             self._decide_faults()
             _kill_marked(f"{_MARK}={self._mark}".encode())
             self._on_processes_changed()
             self._watchdog.communicate()
             self._tail.close()
+
+    def _ask_for_stacks(self) -> None:
+        for instance in self._instances.values():
+            if instance.number in self.stuck and instance.number in self.running and instance.process is not None:
+                self._note_waits(instance.number, dump_stacks(instance.process.pid, self._tail))
+                instance.is_killed |= not instance.is_running
 
     def _run(self) -> None:
         while not (self._is_closing or self.has_ended):
@@ -123,13 +137,13 @@ class RealSupervisor(Supervisor):
         if not self._signalled:
             return False
         with self._server.locked():
-            for watch in self._watches:
+            for watch in self._watches.values():
                 watch.look()
-            return any(watch.is_waiting for watch in self._watches)
+            return any(watch.is_waiting for watch in self._watches.values())
 
     def _decide_faults(self) -> None:
         """Wait for the evidence about the last faults. The processes outside the groups still run."""
-        deadline_s = time.monotonic() + STOP_S
+        deadline_s = time.monotonic() + self._command.grace_us / 1_000_000
         for instance in self._instances.values():
             while instance.stop is not None and instance.stop.miss is None:
                 with self._server.locked():
@@ -139,12 +153,12 @@ class RealSupervisor(Supervisor):
                     instance.stop.miss = Miss.SURVIVED
                 time.sleep(_POLL_S)
         with self._server.locked():
-            for watch in self._watches:
+            for watch in self._watches.values():
                 watch.stop_holding()
         while self._look_for_survivors():
             time.sleep(_POLL_S)
         with self._server.locked():
-            for watch in self._watches:
+            for watch in self._watches.values():
                 watch.close()
 
     def _on_event(self, event: Event) -> None:
@@ -164,7 +178,7 @@ class RealSupervisor(Supervisor):
             self._is_due.set()
 
     def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
-        is_alone = len(self._instances) == 1 and self._command.output is not None
+        is_alone = len(self._instances) == 1 and not self.service and self._command.output is not None
         has_input = is_alone and not instance.starts and not os.isatty(0)
         stdout = self._tail.stdout
         if self._command.listener is not None:
@@ -175,7 +189,8 @@ class RealSupervisor(Supervisor):
             watch.before_start()
         process = start_program(
             words,
-            {**variables, _MARK: self._mark},
+            {**with_probe(variables), _MARK: self._mark},
+            cwd=self._command.directory,
             stdin=None if has_input else subprocess.DEVNULL,
             stdout=stdout,
             stderr=self._tail.stderr,
@@ -183,12 +198,34 @@ class RealSupervisor(Supervisor):
         )
         with self._server.locked():
             watch.on_start(process.pid)
+            self._to_kill.add(instance.number)
         return process
 
     def _signal(self, instance: Instance, *numbers: int) -> None:
-        for number in numbers if instance.process is not None else ():
+        if (process := instance.process) is None:
+            return
+        for number in numbers:
+            self._control(instance, number)
             with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(instance.process.pid, number)  # type: ignore[union-attr]
+                os.killpg(process.pid, number)
+
+    def _control(self, instance: Instance, signal_number: int) -> None:
+        """Run the user's command for a signal. The cluster waits for that of a fault, so the fault keeps its moment."""
+        controls, number, command = self._command.controls, instance.number, None
+        if signal_number == signal.SIGKILL and number in self._to_kill:
+            self._to_kill.discard(number)
+            self._to_resume.discard(number)
+            command = controls.kill
+        elif signal_number == signal.SIGSTOP:
+            self._to_resume.add(number)
+            command = controls.pause
+        elif signal_number == signal.SIGCONT and number in self._to_resume:
+            self._to_resume.discard(number)
+            command = controls.resume
+        # After the program has ended, `kill` only cleans up, and may find nothing.
+        must_succeed = instance.is_running
+        if command is not None and (failure := self.run_for(number, command, _CONTROL_S)) and must_succeed:
+            self.failures.append(failure)
 
     def _read_last_lines(self, instance: Instance) -> None:
         if instance.number in self._lines:

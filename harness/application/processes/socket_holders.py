@@ -53,6 +53,26 @@ def holder_of(connection: socket.socket, group: int, mark: bytes) -> Holder:
         return Holder.GONE if error.errno == errno.ENOTCONN else Holder.UNKNOWN
 
 
+def is_seen_running(connection: socket.socket) -> bool:
+    """Return whether the process at the other end can be found, and is neither stopped nor in a frozen cgroup."""
+    try:
+        link = _ends()[connection.getpeername()[1], connection.getsockname()[1]].link
+    except (OSError, KeyError):
+        return False
+    for pid in _processes():
+        with contextlib.suppress(OSError):
+            if _has_open(pid, link):
+                return _status(PROC / str(pid))[0] in ("R", "S") and not _is_frozen(pid)
+    return False
+
+
+def _is_frozen(pid: int) -> bool:
+    """`docker pause` freezes a cgroup. In version 2 its processes seem to sleep; in version 1 their state is D."""
+    group = (PROC / f"{pid}/cgroup").read_text().partition("0::/")[2].strip()
+    events = Path("/sys/fs/cgroup", group, "cgroup.events")
+    return events.exists() and "frozen 1" in events.read_text()
+
+
 def is_group_alive(group: int) -> bool:
     """Return whether a process of the group may still have open files."""
     try:
@@ -61,7 +81,7 @@ def is_group_alive(group: int) -> bool:
         return False
     if not PROC.exists():
         return True
-    for pid in _members(group):
+    for pid in members(group):
         with contextlib.suppress(OSError):
             if any(_status(task)[0] != "Z" for task in (PROC / f"{pid}/task").iterdir()):
                 return True
@@ -70,7 +90,7 @@ def is_group_alive(group: int) -> bool:
 
 def _holder_of_end(end: _End, group: int, mark: bytes) -> Holder:
     """Raises PermissionError if a process of the group hides its files."""
-    if any(_has_open(pid, end.link) for pid in _members(group)):
+    if any(_has_open(pid, end.link) for pid in members(group)):
         return Holder.GROUP
     for pid in (os.getpid(), *_processes()):
         with contextlib.suppress(OSError):
@@ -110,7 +130,7 @@ def _processes() -> list[int]:
     return [int(path.name) for path in PROC.iterdir() if path.name.isdigit()]
 
 
-def _members(group: int) -> list[int]:
+def members(group: int) -> list[int]:
     members = []
     for pid in _processes():
         with contextlib.suppress(OSError):

@@ -8,6 +8,7 @@ evidence comes from the client's TCP connections, so it does not depend on the r
 - A paused client is silent, but so is one that waits for a response. So each connection must belong to the group. Where
   the system does not show that, a request that comes after the sockets were drained reveals the client.
 - If the instance has no connection at a fault, its other connections show whether its client runs in the group.
+- With the user's own command for a fault, the client may be anywhere. It must still disconnect, or stand still.
 """
 
 import contextlib
@@ -16,8 +17,9 @@ import time
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
+from fencepost.harness.application.processes.command import Controls
 from fencepost.harness.application.processes.signalled import Miss, Signalled
-from fencepost.harness.application.processes.socket_holders import Holder, holder_of, is_group_alive
+from fencepost.harness.application.processes.socket_holders import Holder, holder_of, is_group_alive, is_seen_running
 from fencepost.harness.wire.server import WireServer
 
 #: A client may outlive its group for this long, for example until the death of its parent kills it.
@@ -58,10 +60,11 @@ class SurvivorWatch:
     """Watches the connections of one instance. Call it with the cluster's lock.
 
     mark: the variable that the program's processes have in their environment.
+    controls: the user's commands that are run beside the signals.
     """
 
-    def __init__(self, server: WireServer, instance: int, mark: bytes) -> None:
-        self._server, self._instance, self._mark = server, instance, mark
+    def __init__(self, server: WireServer, instance: int, mark: bytes, controls: Controls) -> None:
+        self._server, self._instance, self._mark, self._controls = server, instance, mark, controls
         self._group: int | None = None
         self._holders = WeakKeyDictionary[socket.socket, Holder]()
         self._kills: list[_Kill] = []
@@ -103,6 +106,9 @@ class SurvivorWatch:
     def on_pause(self, fault: Signalled) -> None:
         """Note that the group has got SIGSTOP."""
         self._pause = _Pause(fault, time.monotonic())
+        if self._controls.pause is not None:
+            self._check_own_pause(fault)
+            return
         holders = set(map(self._holder, self._server.sockets_of(self._instance)))
         if Holder.OUTSIDE in holders:
             fault.miss = Miss.NOT_REACHED
@@ -130,6 +136,8 @@ class SurvivorWatch:
         if holder not in (Holder.TEST, Holder.GONE):
             self._seen.add(holder)
             self._examines_next = holder is Holder.UNKNOWN
+        if holder is Holder.OUTSIDE and self._controls.pause is not None:
+            holder = Holder.UNKNOWN
         pause = self._pause
         is_unknown = holder in (Holder.UNKNOWN, Holder.GONE)
         if pause is not None and (holder is Holder.OUTSIDE or (is_unknown and pause.is_drained)):
@@ -163,12 +171,23 @@ class SurvivorWatch:
             return Miss.UNDECIDED
         if not self._seen:
             return Miss.NEVER_CONNECTED
-        is_unseen = fault in self._unseen or any(kill.has_process and not kill.has_closed for kill in kills)
+        has_no_evidence = any(kill.has_process and not kill.has_closed for kill in kills)
+        is_unseen = fault in self._unseen or (has_no_evidence and self._controls.kill is None)
         return Miss.NOT_REACHED if is_unseen and Holder.OUTSIDE in self._seen else None
 
     def close(self) -> None:
         """Stop watching."""
         self._server.watchers[self._instance].remove(self)
+
+    def _check_own_pause(self, fault: Signalled) -> None:
+        """The user's command has ended, so the client must stand still as soon as it gets a CPU."""
+        outside = [one for one in self._server.sockets_of(self._instance) if self._holder(one) is Holder.OUTSIDE]
+        deadline_s = time.monotonic() + _STOP_S
+        while any(map(is_seen_running, outside)):
+            if time.monotonic() > deadline_s:
+                fault.miss = Miss.NOT_REACHED
+                return
+            time.sleep(_STOP_S / 20)
 
     def _holder(self, connection: socket.socket) -> Holder:
         if self._group is None:

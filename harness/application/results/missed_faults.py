@@ -6,14 +6,22 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.deployment.course import Course
-from fencepost.harness.application.deployment.scenarios import SCENARIOS
+from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS
 from fencepost.harness.application.deployment.security import why_shut_out
-from fencepost.harness.application.deployment.topic_access import partitions_so_far
 from fencepost.harness.application.results.missed_processes import idle_scenarios, missed_processes
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
+from fencepost.histories.event import Event
 from fencepost.histories.suggestions import nearest
-from fencepost.histories.vocabulary import EndedEarly
+from fencepost.histories.vocabulary import (
+    OWN_CLIENT_ID,
+    AppCommit,
+    AppRequest,
+    EndedEarly,
+    GroupGeneration,
+    LeaderStart,
+)
+from fencepost.nemesis.core.events import EXITED
 
 
 def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], list[Gap]]:
@@ -21,11 +29,14 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     events, faults = execution.recorder.events, execution.spec.faults or []
     ended = {event.ended for event in events if isinstance(event, EndedEarly)}
     injected = injected_faults(events)
-    unmet = {index for index, fault in enumerate(faults) if index not in (ended if fault.get("until") else injected)}
+    unmet = {
+        index for index, fault in enumerate(faults) if index not in (ended if _must_end_early(fault) else injected)
+    }
     missed = [
         name
         for name, indexes in course.scenarios
-        if not unmet.isdisjoint(indexes) or not SCENARIOS[name].has_happened(events)
+        if not unmet.isdisjoint(indexes)
+        or not SCENARIOS[name].has_happened(_of_instances(events, course.aimed.get(indexes.start)))
     ]
     reasons = [f"the scenario {name} did not happen: the application must {SCENARIOS[name].needs}" for name in missed]
     if why_shut_out(execution, course.used_apis):
@@ -45,6 +56,49 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
         )
     missed += sorted(idle_scenarios(execution, course).difference(missed))
     return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
+
+
+def _must_end_early(fault: Mapping[str, Any]) -> bool:
+    """A process that does not exit within its grace period is killed, which is part of the fault."""
+    return bool(fault.get("until")) and fault["until"]["point"] != EXITED
+
+
+def _of_instances(events: Sequence[Event], instances: Sequence[int] | None) -> Sequence[Event]:
+    """Return the history without the requests and the groups of other instances."""
+    if instances is None:
+        return events
+    own = [one for one in events if not isinstance(one, AppRequest) or one.instance in instances]
+    used = {one.key for one in own if isinstance(one, AppRequest)}
+    return [one for one in own if not isinstance(one, GroupGeneration) or one.key in used]
+
+
+def unaimed_notes(execution: WireExecution, course: Course) -> list[str]:
+    """Return a note for each scenario that took the first request of any group, if several have committed."""
+    events = execution.recorder.events[course.first_event : course.last_event]
+    groups = list(dict.fromkeys(one.key for one in events if isinstance(one, AppCommit)))
+    return [
+        f"{name} hit only one of {len(groups)} groups; to choose, write {name}:{groups[-1]}"
+        for name, indexes in course.scenarios
+        if len(groups) > 1 and indexes.start not in course.aimed and SCENARIOS[name].requires is COMMITTING
+    ]
+
+
+def idle_service_notes(execution: WireExecution, course: Course) -> list[str]:
+    """Return a note for each service that did nothing in Kafka, beside others that did. It may be a helper."""
+    events, services = execution.recorder.events[course.first_event : course.last_event], course.deployment.instances
+    active = {
+        services[one.instance].name for one in events if isinstance(one, AppRequest) and one.client_id != OWN_CLIENT_ID
+    }
+    return [
+        f"service {service.name} neither read nor wrote, so it was not tested"
+        for service in course.deployment.services
+        if active and service.name not in active
+    ]
+
+
+def partitions_so_far(execution: WireExecution) -> set[str]:
+    """Return the partitions that have had a leader, also those of deleted topics."""
+    return {one.key for one in execution.recorder.events if isinstance(one, LeaderStart)}
 
 
 def unknown_partition(execution: WireExecution, fault: Mapping[str, Any]) -> str | None:

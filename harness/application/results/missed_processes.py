@@ -7,6 +7,7 @@ found none is like one that was skipped: the run counts if another fault had an 
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from fencepost.checkers.kafka.application.facts import instance_name
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
@@ -17,7 +18,10 @@ from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppProduce, Injected
 
-_OWN_PROCESS = "start the client's own process, not a launcher such as `docker run` or `setsid`"
+_OWN_PROCESS = (
+    "start the client's own process, not a launcher such as `docker run` or `setsid`, or give its service commands "
+    "that kill, pause and resume it"
+)
 _EXPLANATIONS = {
     Miss.NO_PROCESS: "the instance had no running process; let the fault wait for a point such as application:working",
     Miss.NEVER_CONNECTED: "the instance never connected; its client must use KAFKA_BOOTSTRAP_SERVERS",
@@ -127,9 +131,9 @@ def _sentences(missed: Sequence[_Missed], course: Course) -> list[str]:
             fault = f"the scenario {scenario}" if scenario else f"fault {event.fault}, {event.f},"
             more = f" (and {len(same) - 1} more)" if same[1:] else ""
             why = _NOT_STARTED if course.signalled is None else _EXPLANATIONS[miss]
+            who = instance_name(instance, course.deployment.instances[instance].name)
             sentences.append(
-                f"{fault} did not {_verb(event)} the Kafka client of instance {instance} at "
-                f"{seconds(event.time_us)}{more}: {why}"
+                f"{fault} did not {_verb(event)} the Kafka client of {who} at {seconds(event.time_us)}{more}: {why}"
             )
     return sentences
 

@@ -1,8 +1,9 @@
 """What an application does in a run without faults. Seeds aim their faults by it."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -23,6 +24,14 @@ from fencepost.histories.vocabulary import (
 from fencepost.nemesis.core.events import APPLICATION
 
 
+class WorkingGroup(NamedTuple):
+    """A group that has got records, with the instances of its consumers and the topics of those records."""
+
+    name: str
+    instances: tuple[int, ...]
+    topics: tuple[str, ...]
+
+
 @dataclass(frozen=True, slots=True)
 class Profile:
     """points: each `application:` point that it reaches, also with its topic -> how often.
@@ -31,6 +40,7 @@ class Profile:
     timeouts_us: those that its clients send: of a write, a session and a transaction.
     brokers: their ids. has_spare_broker: all partitions stay writable while any one broker is down.
     committing: the groups that commit offsets.
+    steps: like `points`, by point and instance, and also with the group of a commit.
     """
 
     points: Mapping[str, int]
@@ -41,6 +51,15 @@ class Profile:
     has_spare_broker: bool = True
     mode: str = "kraft"
     committing: tuple[str, ...] = ()
+    groups: tuple[WorkingGroup, ...] = ()
+    steps: Mapping[tuple[str, int], int] = field(default_factory=dict)
+
+    def times_of(self, point: str, instances: Sequence[int] = ()) -> int:
+        """Return how often these instances, or all, have reached a point."""
+        if not instances and point in self.points:
+            return self.points[point]
+        own = {instance: times for (step, instance), times in self.steps.items() if step == point}
+        return sum(own.get(instance, 0) for instance in instances or own)
 
 
 def profile_of(result: ApplicationResult) -> Profile:
@@ -69,7 +88,35 @@ def profile_of(result: ApplicationResult) -> Profile:
         all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
         result.run.spec.mode,
         tuple(sorted({one.key for one in requests if isinstance(one, AppCommit)})),
+        groups=tuple(_working_groups(requests)),
+        steps=_steps(requests),
     )
+
+
+def _steps(requests: Sequence[AppRequest]) -> Counter[tuple[str, int]]:
+    reached = set()
+    for one in requests:
+        points = list(_points(one))
+        if isinstance(one, AppCommit):
+            points += [f"{point}:{one.key}" for point in points]
+        reached |= {(APPLICATION + point, one.instance, one.connection, one.time_us) for point in points}
+    return Counter((point, instance) for point, instance, _, _ in sorted(reached))
+
+
+def _working_groups(requests: Sequence[AppRequest]) -> Iterator[WorkingGroup]:
+    fetched = {(one.instance, one.key) for one in requests if isinstance(one, AppFetch)}
+    by_group: dict[str, list[AppAssignment | AppCommit]] = {}
+    for one in requests:
+        if isinstance(one, AppAssignment | AppCommit) and one.type == OK:
+            by_group.setdefault(one.key, []).append(one)
+    for name, own in sorted(by_group.items()):
+        held = {
+            (one.instance, key)
+            for one in own
+            for key in (one.offsets if isinstance(one, AppCommit) else one.partitions)
+        }
+        if topics := {key.rpartition("-")[0] for _, key in held & fetched}:
+            yield WorkingGroup(name, tuple(sorted({one.instance for one in own})), tuple(sorted(topics)))
 
 
 def timeouts_us_of(events: Iterable[Event]) -> tuple[int, ...]:

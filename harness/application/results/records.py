@@ -17,7 +17,7 @@ _MAX_CHARACTERS = 60
 
 def outputs_of(execution: WireExecution, course: Course) -> Outputs:
     """Return the committed records of the pipelines' outputs, from the logs of a finished run."""
-    outputs: Outputs = {topic: [] for _, sinks in Facts(course.pipelines).topics for topic in sinks}
+    outputs: Outputs = {topic: [] for pipeline in course.expected.pipelines for topic in pipeline.outputs}
     logs = {event.key or "": event.value for event in execution.recorder.events if event.f == "app-log"}
     for partition, log in sorted(logs.items()):
         if (topic := partition.rpartition("-")[0]) in outputs:
@@ -36,12 +36,14 @@ def disagreement(course: Course, one: Outputs, other: Outputs) -> str | None:
     """Return why the outputs of two runs without faults cannot serve as a baseline, or None if they agree."""
     for topic, records in one.items():
         others = other.get(topic, [])
-        if dict(records) != dict(others) if course.expect == "final" else Counter(records) != Counter(others):
+        if dict(records) != dict(others) if course.expected.expect == "final" else Counter(records) != Counter(others):
             return (
                 f"two runs without faults wrote different records to {topic}, so there is no baseline; take times "
                 "and random values out of the output, or use --expect each or --verify"
             )
-        is_ordered = course.expect != "final" and not Facts(allow=course.allow).allows(KEY_ORDER, topic)
+        is_ordered = course.expected.expect != "final" and not Facts(allow=course.expected.allow).allows(
+            KEY_ORDER, topic
+        )
         if is_ordered and {**by_key(records), None: []} != {**by_key(others), None: []}:
             return (
                 f"two runs without faults wrote the records of one key to {topic} in different orders, so there is "

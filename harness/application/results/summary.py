@@ -25,6 +25,8 @@ TOTALS = {
 }
 #: How many of the lines that the application printed last are shown again.
 _OUTPUT_LINES = 5
+#: How many of the places where a stalled application waits are shown. JSON has all.
+_WAIT_LINES = 4
 
 
 def shown_violations(data: Mapping[str, Any]) -> list[dict[str, Any]]:
@@ -34,7 +36,7 @@ def shown_violations(data: Mapping[str, Any]) -> list[dict[str, Any]]:
 
 
 def details(data: Mapping[str, Any]) -> list[str]:
-    """Return the keys of the violations' records, and the end of the commands' output, each as "label: line"."""
+    """Return the keys of the violations' records, a stall's stacks and the last output, each as "label: line"."""
     violations, about = data["violations"], data["application"]
     with_keys = [one for one in violations if one.get("keys")][: output.MAX_SHOWN]
     # Python underlines the lines of a traceback.
@@ -43,6 +45,7 @@ def details(data: Mapping[str, Any]) -> list[str]:
     return [
         *("keys: " + f"{one['rule']}: " * (len(violations) > 1) + ", ".join(one["keys"]) for one in with_keys),
         *(f"verify: {line}" for one in violations for line in one.get("output", ())),
+        *(f"stack: {line}" for line in about.get("waits", [])[:_WAIT_LINES]),
         *(f"output: {line}" for line in distinct[-_OUTPUT_LINES:]),
     ]
 

@@ -14,7 +14,7 @@ from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.harness.application.deployment.course import Course, Outputs, final_header
 from fencepost.harness.application.results import summary
-from fencepost.harness.application.results.missed_faults import missed_faults
+from fencepost.harness.application.results.missed_faults import idle_service_notes, missed_faults, unaimed_notes
 from fencepost.harness.application.results.missed_processes import process_notes
 from fencepost.harness.application.results.python_terms import in_python_terms
 from fencepost.harness.application.results.records import disagreement, keys_of, outputs_of
@@ -105,7 +105,7 @@ class ApplicationResult:
         kept = data
         if not with_records:
             violations = list(map(without_records, data["violations"]))
-            kept = data | {"application": {**data["application"], "output": []}, "violations": violations}
+            kept = data | {"application": {**data["application"], "output": [], "waits": []}, "violations": violations}
         try:
             with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has, identity)) as writer:
                 writer.history(run.header, run.events)
@@ -197,9 +197,9 @@ def check_application(
     produces = [event for event in answers if isinstance(event, AppProduce)]
     ends = [event.commit for event in answers if isinstance(event, AppEndTransaction) and event.type == OK]
     about = {
-        "pipelines": course.pipelines,
-        "allow": course.allow,
-        "expect": course.expect,
+        "pipelines": [pipeline.sides for pipeline in course.expected.pipelines],
+        "allow": list(course.expected.allow),
+        "expect": course.expected.expect,
         "scenarios": [name for name, _ in course.scenarios],
         "missed_scenarios": missed,
         "faults": list(run.coverage.faults),
@@ -207,6 +207,8 @@ def check_application(
             *execution.gateway.refusals(),
             *(() if run else execution.gateway.denials.lines),
             *course.notes,
+            *idle_service_notes(execution, course),
+            *unaimed_notes(execution, course),
             *process_notes(execution, course),
             *(note for note in own.notes if note not in own.gaps),
         ],
@@ -215,6 +217,8 @@ def check_application(
         "not_checked": own.not_covered,
         "failures": course.failures,
         "output": course.output,
+        "waits": course.waits,
+        "services": [service.name for service in course.deployment.instances if service.name],
         "restarts": course.restarts,
         "acknowledged": sum(event.count_ for event in produces if event.type == OK),
         "fetched": _fetched(events[course.first_event : course.last_event]),

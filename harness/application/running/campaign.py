@@ -6,11 +6,11 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS, Occurrence, Schedule
+from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS, Schedule, faults_from_json
 from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.summary import TOTALS
 from fencepost.harness.application.results.verdict import ApplicationResult, without_records
-from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults
+from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, with_grace
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.series import NOT_TRIGGERED, Reference, has_only_missed, lack, run_aimed
 from fencepost.harness.runtime.pool import ending_cleanly
@@ -49,16 +49,15 @@ class ApplicationSubject:
 
     @property
     def longest_s(self) -> float:
-        """A run has a setup, the application with its recovery, and three checking commands."""
-        return (6 * self.plan.timeout_us + (self.plan.duration_us or 0)) / 1_000_000
+        """A run has a setup, a start, the work with its recovery, three checking commands, and two for each service."""
+        deployment = self.plan.deployment
+        return ((7 + 2 * len(deployment.services)) * deployment.timeout_us + (deployment.duration_us or 0)) / 1_000_000
 
     def identity(self) -> str:
         """Return a hash, because commands may hold passwords."""
         plan = self.plan
-        rest = {name: value for name, value in vars(plan).items() if name not in ("command", "setup", "perform")}
-        text = json.dumps(
-            [plan.command_lines(), plan.command.restarts, rest, self.schedules], default=str, sort_keys=True
-        )
+        rest = {name: value for name, value in vars(plan).items() if name not in ("output", "perform")}
+        text = json.dumps([plan.deployment.command_lines(), rest, self.schedules], default=str, sort_keys=True)
         return hashlib.sha256(text.encode()).hexdigest()[:16]
 
     def untested(self, runs: int) -> str | None:
@@ -77,7 +76,7 @@ class ApplicationSubject:
             return self.reference.run_of(plan, self.schedules[place], seed, turn + 1)._replace(is_quiet=True)
         assert profile is not None
         # A program that keeps no position begins again after a kill, and nothing says what it may then write.
-        keeps_position = plan.cluster.get("pipelines") or not profile.apis.isdisjoint(COMMITTING.apis)
+        keeps_position = plan.deployment.expected.pipelines or not profile.apis.isdisjoint(COMMITTING.apis)
         faults = generate_faults(
             Stream(seed, "application faults"),
             profile,
@@ -85,6 +84,8 @@ class ApplicationSubject:
             plan.hits_instances and bool(keeps_position),
             plan.longest_timeout_us,
         )
+        if plan.is_aimed:
+            faults = with_grace(faults, max(service.command.grace_us for service in plan.deployment.services))
         return self.reference.run(GENERATED, seed, faults)._replace(is_quiet=True)
 
     def run_seed(self, config: CampaignConfig, seed: int) -> SeedOutcome:
@@ -98,7 +99,7 @@ class ApplicationSubject:
                 run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)
             outcome = _outcome(run, result)
             outcome.extra |= {"repeated_for_load": was_late}
-            if not self.plan.cluster.get("records", True):  # the journal is in the store too
+            if not self.plan.deployment.keeps_records:  # the journal is in the store too
                 outcome.violations, outcome.details = list(map(without_records, outcome.violations)), []
             is_optional = any(one.is_optional and one.name == run.name for one in self.schedules)
             if is_optional and SCENARIOS[run.name].excuse and has_only_missed(run.name, result):
@@ -110,7 +111,7 @@ class ApplicationSubject:
 
     def repetition_of(self, outcome: SeedOutcome) -> Run:
         """Return the run that gave an outcome, also if an earlier command had another reference."""
-        faults = [Occurrence(*one) if isinstance(one, list) else one for one in json.loads(outcome.faults or "[]")]
+        faults = faults_from_json(json.loads(outcome.faults or "[]"))
         return self.run_of(outcome.seed)._replace(faults=faults)
 
 
@@ -124,7 +125,9 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
     for schedule in schedules:
         why = lack(schedule.name, plan, profile.apis, profile.has_spare_broker) if schedule.name in SCENARIOS else None
         if why is None:
-            kept.append(schedule)
+            aimed = reference.aimed(plan, schedule)
+            kept += [one.schedule for one in aimed if one.lack is None]
+            notes += [f"{one.schedule.title} is not applicable: {one.lack}" for one in aimed if one.lack]
         elif schedule.is_optional:
             notes.append(f"{schedule.name} is not applicable: {why}")
         else:

@@ -11,7 +11,7 @@ from typing import Any
 
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.wire.generated_faults import PROTOCOL_KINDS, protocol_faults
-from fencepost.nemesis.core.events import APPLICATION, FAULT_BEGAN, FAULT_ENDED
+from fencepost.nemesis.core.events import APPLICATION, EXITED, FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fault_timing import FaultTiming, log_uniform
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.fields import FaultError
@@ -93,6 +93,20 @@ def generate_faults(
         for number in range(1, 2 if is_slow else 1 + rng.between(2, 7)):
             faults += swarm.episode(number)[0]  # the time only makes the names of its faults unique
     return [replace(fault, draws=place).to_data() for place, fault in enumerate(faults)]
+
+
+def with_grace(faults: Sequence[dict[str, Any]], grace_us: int) -> list[dict[str, Any]]:
+    """Return the schedule in which an instance that gets SIGTERM may use its grace period before it is down."""
+
+    def patient(fault: dict[str, Any]) -> dict[str, Any]:
+        exited = Trigger(EXITED, delay_us=fault["duration_us"], by=fault["name"])
+        return fault | {"duration_us": grace_us, "until": exited.to_data()}
+
+    return [patient(one) if one["kind"] == "shutdown" and _hits_instance(one) else one for one in faults]
+
+
+def _hits_instance(fault: dict[str, Any]) -> bool:
+    return bool(fault["target"] == _PEER and fault["at_point"]["point"].startswith(APPLICATION) and fault.get("name"))
 
 
 class _Episodes:

@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import math
 import os
 import re
 import tempfile
@@ -11,39 +10,17 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
 from fencepost.harness.application.deployment.course import Outputs
-from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.scenarios import Occurrence
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.histories.errors import InputError
-from fencepost.nemesis.core.targets import is_topic
 from fencepost.nemesis.generators.selection import ALL
 
-#: How long `--feed` writes without `--duration`.
-FEED_US = 20_000_000
-_MOST_PER_SECOND = 10_000
-
-
-class Feed(NamedTuple):
-    """Input that is written during a run."""
-
-    topic: str
-    per_second: float
-
-    def due(self, elapsed_us: int) -> int:
-        """Return how many records are written within this time. The first is written at once."""
-        return math.ceil(self.per_second * elapsed_us / 1_000_000)
-
-
-def read_feed(text: str) -> Feed:
-    """Read `TOPIC:N/s`. Raises InputError."""
-    found = re.fullmatch(r"(.+):(\d{1,9}(?:\.\d{1,9})?)(?:/s)?", text, re.ASCII)
-    if found is None or not is_topic(found[1]) or not 0 < float(found[2]) <= _MOST_PER_SECOND:
-        raise InputError(f"--feed {text!r:.60}: write TOPIC:N/s with at most {_MOST_PER_SECOND:,}, such as orders:50/s")
-    return Feed(found[1], float(found[2]))
+_LONGEST_NAME = 100
 
 
 class Run(NamedTuple):
@@ -64,6 +41,16 @@ class Run(NamedTuple):
     committing: Sequence[str] = ()
     only: Sequence[int] = ()
 
+    @property
+    def service(self) -> str:
+        """The service that its scenario is aimed at, and that needs `instances`; or nothing."""
+        return next((one.aim.service for one in self.faults if isinstance(one, Occurrence) and one.aim), "")
+
+
+def run_directory() -> contextlib.AbstractContextManager[str]:
+    """Return a context with a new directory for the files of one run."""
+    return tempfile.TemporaryDirectory(prefix="fencepost-run-", ignore_cleanup_errors=True)
+
 
 #: Performs one run and checks it. It does not store it. It must be a module-level function.
 Perform = Callable[["Plan", Run, ProgressListener], ApplicationResult]
@@ -73,9 +60,9 @@ Perform = Callable[["Plan", Run, ProgressListener], ApplicationResult]
 class Time:
     """What depends on the time in which the application runs. This is real time; `harness.virtual` has the other."""
 
-    def new_cluster(self, arguments: dict[str, Any], run: Run, watch: ProgressListener) -> LiveCluster:
-        """Return the cluster of a run, with these arguments of `LiveCluster`. Raises InputError."""
-        return LiveCluster(**arguments)
+    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> LiveCluster:
+        """Return the cluster of a run. Raises InputError."""
+        return DeployedCluster(deployment, run.seed, run.baseline, run.directory)
 
     def repeat(self, plan: "Plan", run: Run, run_directory: str | None) -> tuple[ApplicationResult, str | None]:
         """Perform a stored run again. If runs are exact and the two differ, also return where they first do."""
@@ -90,24 +77,19 @@ class Time:
 class Plan:
     """How an application is run.
 
-    cluster: the keyword arguments of `LiveCluster`, except for those that a `Run` has.
-    duration_us: stop the command after this time. timeout_us: otherwise it fails if it runs for longer.
-    instances: the fewest to run. draw_from: as `--faults`. name: the prefix of its stored runs.
+    output: the file descriptor that gets the standard output of its commands; None shows nothing.
+    is_aimed: each scenario is run for the work of each service and group.
+    draw_from: as `--faults`. name: the prefix of its stored runs.
     is_exact: a run is a function of the plan and the `Run`, so that one repetition proves something.
     hits_instances: generated faults may kill, stop and pause the application.
     longest_timeout_us: generated faults outlast the clients' timeouts up to this one.
     reduced_rules: the failures of only so many rules are repeated and shrunk; None for all.
     """
 
-    command: Command
+    deployment: Deployment
     perform: Perform
-    cluster: dict[str, Any] = field(default_factory=dict)
-    setup: Command | None = None
-    duration_us: int | None = None
-    timeout_us: int = 600_000_000
-    until_caught_up: bool = False
-    instances: int = 1
-    feeds: tuple[Feed, ...] = ()
+    output: int | None = None
+    is_aimed: bool = True
     draw_from: str = ALL
     name: str = "exec"
     is_exact: bool = False
@@ -119,19 +101,19 @@ class Plan:
     @property
     def needs_baseline(self) -> bool:
         """Whether the outputs are compared with those of runs without faults."""
-        return bool(self.cluster.get("expect", "each") != "each")
+        return self.deployment.expected.needs_baseline
 
     def new_cluster(self, run: Run, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run, not yet started. Raises InputError."""
-        own = {"seed": run.seed, "instances": run.instances, "baseline": run.baseline, "directory": run.directory}
-        return self.time.new_cluster(self.cluster | own, run, watch)
+        return self.time.new_cluster(self.deployment.with_instances(run.instances, run.service), run, watch)
 
     def run(self, run: Run, watch: ProgressListener) -> ApplicationResult:
         """Perform a run in a directory of its own, which is deleted afterwards. Raises InputError."""
-        with tempfile.TemporaryDirectory(prefix="fencepost-run-", ignore_cleanup_errors=True) as directory:
-            instances = max(self.instances, run.instances)
-            with infrequent_gc() if self.is_exact else contextlib.nullcontext():
-                return self.perform(self, run._replace(directory=Path(directory), instances=instances), watch)
+        with (
+            run_directory() as directory,
+            infrequent_gc() if self.is_exact else contextlib.nullcontext(),
+        ):
+            return self.perform(self, run._replace(directory=Path(directory)), watch)
 
     def symptom(self, violation: Mapping[str, Any]) -> str:
         """Return what a smaller exact run must keep of a violation, to be the same failure."""
@@ -147,11 +129,7 @@ class Plan:
 
     def store(self, result: ApplicationResult, name: str) -> None:
         """Store a run under the name of its schedule."""
-        store = Path(self.cluster.get("store", "store"))
-        checks = {key: value for key, value in self.cluster.items() if key not in ("store", "records", "users")}
-        subject = json.dumps([os.getcwd(), self.command_lines(), checks], default=str, sort_keys=True)
-        result.store(store, f"{self.name}-{name}", self.cluster.get("records", True), without_secrets(subject))
-
-    def command_lines(self) -> list[object]:
-        """Return the command and the setup, if there is one. They may hold passwords."""
-        return [getattr(one.words, "text", one.words) for one in (self.command, self.setup) if one is not None]
+        deployment, folder = self.deployment, re.sub(r"[^\w.-]", "-", f"{self.name}-{name}")[:_LONGEST_NAME]
+        checks = repr((deployment.cluster, deployment.expected))
+        subject = without_secrets(json.dumps([os.getcwd(), deployment.command_lines(), checks]))
+        result.store(deployment.store, folder, deployment.keeps_records, subject)

@@ -15,13 +15,14 @@ from fencepost.harness.application.deployment.scenarios import (
     GROUPS,
     SCENARIOS,
     TRANSACTIONS,
-    Layout,
+    Aim,
     Occurrence,
     Schedule,
 )
 from fencepost.harness.application.results.profile import Profile, profile_of
 from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.aims import Aimed, aimed
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.terminal.progress import Progress
@@ -70,15 +71,21 @@ class Reference:
     profile: Profile | None = None
     baseline: Outputs | None = None
 
+    def aimed(self, plan: Plan, schedule: Schedule) -> list[Aimed]:
+        """Return the schedule once for each service and group. Raises InputError."""
+        return aimed(schedule, plan.deployment, self.profile) if plan.is_aimed else [Aimed(schedule)]
+
     def run_of(self, plan: Plan, schedule: Schedule, seed: int, turn: int) -> Run:
         """Return the run of a schedule. turn: chooses the occurrence that a scenario hits; 1 is the first."""
         faults = schedule.faults
-        if schedule.name in SCENARIOS and self.profile is not None:
-            pipelines = plan.cluster.get("pipelines", ())
-            output = pipelines[0].partition(":")[2].strip() if pipelines else None
-            total = self.profile.points.get(SCENARIOS[schedule.name].point(Layout([1], [0], output, "")), 0)
+        if schedule.name in SCENARIOS:
+            deployment, profile = plan.deployment, self.profile or Profile({})
+            aim = schedule.aim if plan.is_aimed else Aim(output=deployment.aim_at(deployment.services[0]).output)
+            total = profile.times_of(
+                SCENARIOS[schedule.name].point(aim), deployment.instances_of(aim) if aim.label else ()
+            )
             number = 1 + int((turn - 1) * _STRIDE % 1 * _AIMED_SHARE * total)
-            faults = [Occurrence(schedule.name, number, max(self.profile.timeouts_us, default=None))]
+            faults = [Occurrence(schedule.name, number, max(profile.timeouts_us, default=None), aim)]
         return self.run(schedule.name, seed, faults)._replace(instances=schedule.instances)
 
     def run(self, name: str, seed: int, faults: Sequence[Any]) -> Run:
@@ -90,10 +97,14 @@ class Reference:
 def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, ApplicationResult]:
     """Perform a run. If its scenario came too late to happen, aim at a much earlier occurrence, and then the first."""
     result = plan.run(run, watch)
-    for aim in [one for one in run.faults if isinstance(one, Occurrence)]:
-        for number in sorted({1 + (aim.number - 1) // 3, 1} - {aim.number}, reverse=True):
-            if has_only_missed(aim.name, result):
-                run = run._replace(faults=[aim._replace(number=number)])
+    for one in [one for one in run.faults if isinstance(one, Occurrence)]:
+        others = [one._replace(number=n) for n in sorted({1 + (one.number - 1) // 3, 1} - {one.number}, reverse=True)]
+        if one.aim and one.aim.group and one.aim.group not in (group.name for group in profile_of(result).groups):
+            # The group has a new name in each run, so only its topics and instances can stand for it.
+            others = [one._replace(number=1, aim=one.aim._replace(group=None))]
+        for other in others:
+            if has_only_missed(one.name, result):
+                run = run._replace(faults=[other])
                 result = plan.run(run, watch)
     return run, result
 
@@ -103,7 +114,7 @@ def lack(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = Tr
     scenario = SCENARIOS[name]
     if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
         return scenario.requires.lack
-    if scenario.deletes_input and (plan.needs_baseline or plan.cluster.get("verify")):
+    if scenario.deletes_input and (plan.needs_baseline or plan.deployment.expected.verify):
         return "--expect and --verify cannot allow for deleted input"
     return "the cluster cannot spare a broker" if scenario.needs_spare_broker and not has_spare_broker else None
 
@@ -122,6 +133,7 @@ class ScheduleRunner:
     is_quiet: bool = False
     _used_apis: set[str] = field(default_factory=set)
     _has_spare_broker: bool = True
+    _most_groups: int = 0
     #: The schedules under which the application ended by itself.
     _finished: set[str] = field(default_factory=set)
 
@@ -146,35 +158,60 @@ class ScheduleRunner:
 
     def run_all(self, schedules: Sequence[Schedule]) -> list[Outcome]:
         """Run all, up to a KeyboardInterrupt. A failure without faults is the only outcome. Raises InputError."""
-        scenarios = [SCENARIOS[one.name] for one in schedules if one.name in SCENARIOS]
         for name in [one.name for one in schedules if one.name in SCENARIOS and not one.is_optional]:
             if (why := lack(name, self.plan, _ALL_APIS)) is not None:
                 raise InputError(f"--schedule {name}: {why}; leave one of them out")
-        if self.plan.needs_baseline or any(self.seed != 1 or one.outlasts_timeouts for one in scenarios):
-            first = self.run_without_faults()
-            assert first.result is not None
-            is_useless = self.plan.needs_baseline or first.result.is_interrupted
-            if first.verdict == "invalid" or (first.verdict == "unknown" and is_useless):
-                return [first]
+        if self._needs_reference(schedules) and (failed := self._failed_reference()) is not None:
+            return [failed]
         outcomes: list[Outcome] = []
-        for number, schedule in enumerate(schedules, 1):
-            title = f"scenario {number} of {len(schedules)}: {schedule.name}"
-            if (why := self._certain_lack(schedule, outcomes)) is not None:
-                outcomes.append(Outcome(schedule.name, None, not_applicable=why))
+        planned = [one for schedule in schedules for one in self.reference.aimed(self.plan, schedule)]
+        for number, (schedule, lacking) in enumerate(planned):
+            if (why := lacking or self._certain_lack(schedule, outcomes)) is not None:
+                outcomes.append(Outcome(schedule.title, None, not_applicable=why))
                 continue
-            with self._timed(schedule.name, title if schedules[1:] or self.reference.profile else None) as (one, watch):
+            title = f"scenario {number + 1} of {len(planned)}: {schedule.title}"
+            with self._timed(schedule.title, title if planned[1:] or self.reference.profile else None) as (one, watch):
                 run = self.reference.run_of(self.plan, schedule, self.seed, turn=self.seed)
                 one.run, one.result = run_aimed(self.plan, run._replace(is_quiet=self.is_quiet), watch)
                 watch.begin("storing the run")
-                self.plan.store(one.result, schedule.name)
+                self.plan.store(one.result, schedule.title)
             outcomes.append(one)
             if one.result.is_interrupted:
                 break
-        for schedule, outcome in zip(schedules, outcomes, strict=False):
-            if schedule.is_optional and has_only_missed(outcome.name, outcome.result):
-                outcome.not_applicable = self._lack(schedule.name)
+            has_passed = all(earlier.verdict != "invalid" for earlier in outcomes)
+            if has_passed and self._needs_reference(schedules):  # it has shown several groups, and has hit only one
+                return self.run_all(schedules)
+        for (schedule, _), outcome in zip(planned, outcomes, strict=False):
+            if schedule.is_optional and has_only_missed(schedule.name, outcome.result):
+                outcome.not_applicable = self._lack(schedule)
                 outcome.is_missed = lack(schedule.name, self.plan, self._used_apis) is None
         return outcomes
+
+    @property
+    def _has_several_aims(self) -> bool:
+        deployment = self.plan.deployment
+        most = max(len(deployment.services), len(deployment.expected.pipelines), self._most_groups)
+        return self.plan.is_aimed and most > 1
+
+    def _needs_reference(self, schedules: Sequence[Schedule]) -> bool:
+        """Whether a run without faults is still to come."""
+        if self.reference.profile is not None:
+            return False
+        return self.plan.needs_baseline or any(
+            self.seed != 1 or self._has_several_aims or one.aim.label or SCENARIOS[one.name].outlasts_timeouts
+            for one in schedules
+            if one.name in SCENARIOS
+        )
+
+    def _failed_reference(self) -> Outcome | None:
+        """Run without faults, and return that run if the others cannot build on it."""
+        first = self.run_without_faults()
+        assert first.result is not None
+        may_lack_work = any(gap.kind.reported != GapKind.ENVIRONMENT for gap in first.result.run.gaps)
+        is_useless = (
+            self.plan.needs_baseline or first.result.is_interrupted or (self._has_several_aims and may_lack_work)
+        )
+        return first if first.verdict == "invalid" or (first.verdict == "unknown" and is_useless) else None
 
     def _certain_lack(self, schedule: Schedule, earlier: Sequence[Outcome]) -> str | None:
         """Return why one of `all` is not even tried: it would take long or mislead, and cannot happen all the same."""
@@ -185,10 +222,10 @@ class ScheduleRunner:
         apis = self._used_apis if is_costly and knows_habits else _ALL_APIS
         return lack(schedule.name, self.plan, apis, self._has_spare_broker)
 
-    def _lack(self, name: str) -> str | None:
-        scenario = SCENARIOS[name]
-        is_excused = scenario.deletes_input or name in self._finished
-        return lack(name, self.plan, self._used_apis) or (scenario.excuse if is_excused else None)
+    def _lack(self, schedule: Schedule) -> str | None:
+        scenario = SCENARIOS[schedule.name]
+        is_excused = scenario.deletes_input or schedule.title in self._finished
+        return lack(schedule.name, self.plan, self._used_apis) or (scenario.excuse if is_excused else None)
 
     @contextmanager
     def _timed(self, name: str, title: str | None) -> Iterator[tuple[Outcome, Progress]]:
@@ -205,6 +242,7 @@ class ScheduleRunner:
         assert outcome.result is not None
         outcome.seconds, profile = time.monotonic() - began, profile_of(outcome.result)
         self._used_apis |= profile.apis
+        self._most_groups = max(self._most_groups, len(profile.groups))
         self._has_spare_broker &= profile.has_spare_broker
         if not Facts.of(outcome.result.run.header).was_stopped:
             self._finished.add(name)

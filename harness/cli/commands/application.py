@@ -1,7 +1,6 @@
 """`fencepost exec` and `fencepost cluster`: test your own application against a simulated cluster."""
 
 import contextlib
-import shutil
 import sys
 import textwrap
 import time
@@ -12,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedule
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Aim, Schedule
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.help import GroupedCommand
@@ -21,12 +20,15 @@ from fencepost.harness.cli.options import (
     declared,
     refuse,
     remark,
+    typed_parameters,
 )
-from fencepost.harness.cli.values import FLAG, TIME, Choice, IntRange, Name, Text
+from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, IntRange, Name, Text
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
+    from fencepost.harness.application.deployment.config_file import ConfigFile
+    from fencepost.harness.application.deployment.description import Deployment
     from fencepost.harness.application.running.plan import Plan
     from fencepost.harness.cli.commands.application_campaign import Report
     from fencepost.harness.schedules.schedule_file import GivenSchedule
@@ -34,7 +36,7 @@ if TYPE_CHECKING:
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
     shared.SCHEDULE.here(
-        "Or one of the scenarios below.",
+        "Or one of the scenarios below. SCENARIO:NAME hits only that service or group.",
         type=Name("name", lambda context: [*SCENARIOS, "all", *completion.schedules(context)], "lost-ack"),
         multiple=True,
         metavar="SCENARIO|FILE|EXAMPLE|RUN_DIR",
@@ -83,11 +85,13 @@ CAMPAIGN = (
     shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="5m"),
 )
 campaign_options = declared(*CAMPAIGN)
-#: The options that `LiveCluster` takes as they are.
+#: The options that `describe` takes as they are.
 _AS_GIVEN = (
     *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
     *("expect", "verify", "input_ids", "output_ids", "first_broker_id", "tls", "client_certs", "users"),
+    *("key", "instances", "setup", "restarts", "until_caught_up", "feeds"),
 )
+_TIMES = ("recover_within", "timeout", "duration", "grace_period")
 SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     textwrap.fill(f"{name:<22}{scenario.description}", 76, initial_indent="  ", subsequent_indent=" " * 24)
     for name, scenario in SCENARIOS.items()
@@ -102,7 +106,15 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     epilog=SCENARIO_LIST,
     context_settings={"allow_interspersed_args": False},
 )
-@click.argument("words", metavar="-- COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
+@click.argument("words", metavar="[-- COMMAND...]", nargs=-1, type=click.UNPROCESSED)
+@Option(
+    "--config",
+    PATH,
+    "Read services and options from this file.",
+    "fencepost.toml, if there is no command",
+    metavar="FILE",
+)
+@Option("--init", FLAG, "Watch the command without faults, and write that file. It replaces no file.")
 @declared(*CLUSTER)
 @Option("--setup", Text("COMMAND"), "Run this shell command before each run, without faults, such as to write input.")
 @Option(
@@ -119,10 +131,12 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @shared.DURATION.here("The command then gets SIGTERM.", "until the command ends")
 @Option("--timeout", TIME, "A command fails if it runs for longer, unless --duration stops it.", default="10m")
 @Option("--restarts", IntRange(0, 3), "Start an instance that fails again so often, as a supervisor would.", default=0)
+@Option("--grace-period", TIME, "The time between SIGTERM and SIGKILL.", default="30s")
 @Option(
     "--feed feeds",
     Text("TOPIC:N/s"),
-    "Write input at this rate for --duration, or for 20s. The command is then stopped when it has caught up.",
+    "Write input at this rate once the command reads it: for --duration, or for 20s and until after the recovery. "
+    "The command is then stopped when it has caught up.",
     multiple=True,
 )
 @campaign_options
@@ -130,10 +144,14 @@ def exec_command(words: tuple[str, ...], **options: Any) -> int:
     """Start a cluster, run a command against it, inject faults, and check what the command wrote.
 
     \b
+    fencepost exec --init -- python app.py
+    fencepost exec --schedule all
     fencepost exec --topic orders:3 --schedule lost-ack -- python app.py
     fencepost exec --schedule all --pipeline orders:invoices -- java -jar app.jar
     fencepost exec --runs 50 --jobs 4 --pipeline orders:invoices -- ./app
     fencepost exec --runs 500 --virtual-time -- python app.py
+
+    Without a command it reads fencepost.toml, whose keys are the names of these options. Options override them.
 
     The command gets KAFKA_BOOTSTRAP_SERVERS, FENCEPOST_INSTANCE, and a directory for its files in FENCEPOST_RUN_DIR. In
     its arguments, {bootstrap}, {instance} and {run_dir} are replaced. It runs once for each --schedule; `all` stands
@@ -141,9 +159,25 @@ def exec_command(words: tuple[str, ...], **options: Any) -> int:
     can inject its own over HTTP, at FENCEPOST_CONTROL_URL. With several scenarios, the command's output is shown
     only with --verbose, or after a failure.
     """
+    from fencepost.harness.cli.commands.application_file import file_of, options_in
+
+    if options["init"]:
+        return _init(words, options)
+    if (file := file_of(options["config"], bool(words))) is not None:
+        options |= options_in(file)
     if not (options["schedule"] or is_campaign(options)):
         _refuse_misplaced_schedule(words)
-    return run_plan(plan_of(words, options), options)
+    plan, options["schedules"] = plan_of(words, options, file)
+    return run_plan(plan, options)
+
+
+def _init(words: Sequence[str], options: dict[str, Any]) -> int:
+    from fencepost.harness.cli.commands.application_init import write_file
+
+    if not words:
+        raise InputError("--init: give the command to watch, as in `fencepost exec --init -- python app.py`")
+    refuse(["schedule", "runs", "time_limit", "junit"], "--init injects no fault and gives no verdict; leave it out")
+    return write_file(plan_of(words, options, None)[0], options)
 
 
 def _refuse_misplaced_schedule(words: Sequence[str]) -> None:
@@ -156,35 +190,30 @@ def _refuse_misplaced_schedule(words: Sequence[str]) -> None:
             )
 
 
-def plan_of(words: Sequence[str], options: dict[str, Any]) -> "Plan":
-    """Return the plan that the options of `exec` describe, and put its schedules into them. Raises InputError."""
-    from fencepost.harness.application.processes.instances import Command
+def plan_of(words: Sequence[str], options: dict[str, Any], file: "ConfigFile | None") -> "tuple[Plan, list[Schedule]]":
+    """Return the plan and the schedules that the options of `exec` describe. Raises InputError."""
     from fencepost.harness.application.processes.output_tail import STDERR, STDOUT
     from fencepost.harness.application.running import real_time
-    from fencepost.harness.application.running.plan import Plan, read_feed
-    from fencepost.harness.runtime.shell import ShellCommand
+    from fencepost.harness.application.running.plan import Plan
 
     if 0 in (options["duration"], options["timeout"]):
         raise InputError("--duration and --timeout must be longer than 0")
-    # A setup may yet build the program.
-    if options["setup"] is None and "{instance}" not in words[0] and shutil.which(words[0]) is None:
-        # It may be a whole command line in quotes.
-        name = options["users"].hidden_in(words)[0] if options["users"] else words[0]
-        raise InputError(f"{name}: the command cannot be started: there is no such executable program")
-    options["schedules"], arguments = read_cluster(options)
-    output = STDERR if options["as_json"] or options["schedules"][1:] or is_campaign(options) else STDOUT
-    return Plan(
-        Command(words, output, options["restarts"]),
-        real_time.perform,
-        arguments,
-        None if options["setup"] is None else Command(ShellCommand("--setup", options["setup"]), output),
-        options["duration"],
-        options["timeout"],
-        options["until_caught_up"],
-        options["instances"],
-        tuple(map(read_feed, options["feeds"])),
-        options["faults"],
-    )
+    schedules, deployment = read_deployment(options, words, file)
+    if deployment.setup is None:  # a setup may yet build the programs
+        _require_programs(deployment)
+    output = STDERR if options["as_json"] or schedules[1:] or is_campaign(options) else STDOUT
+    return Plan(deployment, real_time.perform, output, draw_from=options["faults"]), schedules
+
+
+def _require_programs(deployment: "Deployment") -> None:
+    users = deployment.cluster.users
+    for service in deployment.services:
+        program = service.command.words_with({})[0]
+        if "{" not in program and service.command.find(program) is None:
+            # It may be a whole command line in quotes.
+            name = users.hidden_in([program])[0] if users.names else program
+            where = f"service {service.name}: " if service.name else ""
+            raise InputError(f"{where}{name}: the command cannot be started: there is no such executable program")
 
 
 def is_campaign(options: dict[str, Any]) -> bool:
@@ -222,7 +251,7 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
         series = ScheduleRunner(plan, options["seed"], lambda: remove_junit(options["junit"]), is_quiet=is_quiet)
         outcomes = series.run_all(schedules or [Schedule(NO_FAULTS, [])])
         application_output.reduce_exact_failures(plan, outcomes, options)
-    return application_output.conclude(outcomes, len(schedules) > 1, plan.name, options)
+    return application_output.conclude(outcomes, len(schedules) > 1 or len(outcomes) > 1, plan.name, options)
 
 
 @click.command(
@@ -245,7 +274,7 @@ def cluster(**options: Any) -> int:
     import json
 
     from fencepost.harness.application.cluster.console import converse, refuse_crash
-    from fencepost.harness.application.cluster.live_cluster import LiveCluster
+    from fencepost.harness.application.cluster.live_cluster import DeployedCluster
     from fencepost.harness.application.running.series import Outcome
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
@@ -253,7 +282,7 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.terminal.progress import Progress
     from fencepost.harness.text.printer import Printer
 
-    (schedules, arguments), as_json = read_cluster(options), options["as_json"]
+    (schedules, deployment), as_json = read_deployment(options), options["as_json"]
     if "all" in options["schedule"]:
         # They are injected together, so none may need the application's process, or keep brokers down for long.
         unfit = [
@@ -265,7 +294,7 @@ def cluster(**options: Any) -> int:
         refuse_crash(schedule.name)
     began = time.monotonic()
     with (
-        LiveCluster(**arguments, seed=options["seed"], instances=instances) as live,
+        DeployedCluster(deployment.with_instances(instances), options["seed"]) as live,
         interruptible(),
         contextlib.suppress(KeyboardInterrupt),
     ):
@@ -285,14 +314,30 @@ def cluster(**options: Any) -> int:
     return application_output.conclude(outcomes, False, "cluster", options)
 
 
-def read_cluster(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any]]:
-    """Return the schedules that the options name, and the arguments of `LiveCluster`. Raises InputError."""
+def read_deployment(
+    options: dict[str, Any], words: Sequence[str] = (), file: "ConfigFile | None" = None
+) -> "tuple[list[Schedule], Deployment]":
+    """Return the schedules that the options name, and what they describe with a command and a file."""
+    from fencepost.harness.application.deployment.building import describe
+
+    schedules, arguments = _read_arguments(options)
+    typed = [str(option.name) for option in typed_parameters(options)]
+    if words:
+        typed.append("command")
+    deployment = describe(arguments | {"command": words or (file and file.settings.get("command"))}, file, typed)
+    if options["key"] is not None and not deployment.expected.pipelines:
+        raise InputError("--key: use it with --pipeline")
+    if (host := deployment.cluster.host) in ("0.0.0.0", "::") and deployment.cluster.advertised_host is None:
+        remark(f"--host {host}: clients in a container cannot reach that address; give --advertised-host too")
+    return schedules, deployment
+
+
+def _read_arguments(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any]]:
+    """Return the schedules that the options name, and the arguments of `describe`. Raises InputError."""
     from fencepost.harness.application.deployment.arguments import used_settings
     from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, named, read_configuration, shape_of
     from fencepost.harness.runs.store import check_store
 
-    if options["key"] is not None and not options["pipelines"]:
-        raise InputError("--key: use it with --pipeline")
     if options["topic_config"] and not options["topics"]:
         raise InputError("--topic-config: it applies to the topics of --topic; give one, or use --broker-property")
     check_store(options["store"])
@@ -310,11 +355,10 @@ def read_cluster(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any
         remark(*remarks)
     return schedules, {
         **{name: options[name] for name in _AS_GIVEN if name in options},
-        **{name: options[name] / 1_000_000 for name in ("recover_within", "timeout") if options.get(name) is not None},
+        **{name: options[name] / 1_000_000 for name in _TIMES if options.get(name) is not None},
         **{name: getattr(shape, name) for name in ("brokers", "controllers", "zookeepers", "combined")},
         "mode": mode,
         "strict": options["no_excuses"],
-        "key": "key" if options["key"] is None else options["key"],
         "properties": properties | {item.name: item.value for item in named(options, "broker_property")},
         "topic_config": {item.name: item.value for item in named(options, "topic_config")},
     }
@@ -326,9 +370,10 @@ def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]
     from fencepost.histories.suggestions import did_you_mean
 
     names = list(SCENARIOS) if text == "all" else text.split(",")
-    unknown = [name for name in names if name not in SCENARIOS]
+    unknown = [name for name in names if name.partition(":")[0] not in SCENARIOS]
     if not unknown:
-        return [Schedule(name, [name], is_optional=text == "all") for name in names], mode
+        parts = [(whole, *whole.partition(":")) for whole in names]
+        return [Schedule(name, [whole], text == "all", Aim(label)) for whole, name, _, label in parts], mode
     if not Path(text).exists() and text not in examples():
         hint = did_you_mean(unknown[0], [*SCENARIOS, *examples()], listed_by="fencepost exec --help")
         raise InputError(f"--schedule {text}: there is no such scenario or file; {hint}")

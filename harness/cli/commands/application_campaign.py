@@ -93,14 +93,14 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
 def _check(plan: Plan, schedules: Sequence[Schedule], options: dict[str, Any]) -> None:
     """Raise InputError before anything has run."""
     try:
-        application_kinds(plan.draw_from, plan.cluster.get("mode", "kraft"))
+        application_kinds(plan.draw_from, plan.deployment.cluster.mode)
     except FaultError as error:
         raise InputError(f"--faults: {error}") from None
     if schedules:
         refuse(["faults"], "cannot be used with --schedule, which lists all faults; use one of them")
     if options["time_limit"] == 0:
         raise InputError("--time-limit 0: no seed fits; give a time such as 10m")
-    if options["jobs"] > 1 and plan.cluster.get("port"):
+    if options["jobs"] > 1 and plan.deployment.cluster.port:
         raise InputError("--port: several runs at once cannot listen on the same ports; use --jobs 1")
 
 

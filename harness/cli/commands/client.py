@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.commands.application import CAMPAIGN, CLUSTER, SCENARIO_LIST, read_cluster, run_plan
+from fencepost.harness.cli.commands.application import CAMPAIGN, CLUSTER, SCENARIO_LIST, read_deployment, run_plan
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import Option, declared
 from fencepost.harness.cli.values import TIME, IntRange, Text
@@ -61,7 +61,6 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     in the manual. The first failure is repeated and shrunk; in virtual time that of each rule, and without --runs and
     --time-limit the search ends at the third failing seed. --verbose lists every guarantee.
     """
-    from fencepost.harness.application.processes.instances import Command
     from fencepost.harness.client import driver, perform
     from fencepost.harness.real.system.signals import interruptible
 
@@ -69,7 +68,7 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     if options["timeout"] == 0:
         raise InputError("--timeout must be longer than 0")
     options |= _FIXED | perform.CLUSTER
-    options["schedules"], arguments = read_cluster(options)
+    options["schedules"], deployment = read_deployment(options, words)
     _choose_defaults(options)
     try:
         with interruptible():
@@ -77,10 +76,8 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
     except driver.DriverError as error:
         return _fail(str(error), options)
     plan = perform.ClientPlan(
-        Command(words, None, perform.RESTARTS),
+        deployment,
         perform.perform,
-        arguments,
-        timeout_us=options["timeout"],
         draw_from=options["faults"],
         name="client",
         reduced_rules=None if options["virtual_time"] else 1,

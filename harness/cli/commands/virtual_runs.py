@@ -68,7 +68,7 @@ def shrink_application(
     directory, store = str(run_dir.resolve()), store.resolve()
 
     def shrink(plan: Plan, _: VirtualTime) -> int:
-        plan = replace(plan, cluster=plan.cluster | {"store": store})
+        plan = replace(plan, deployment=replace(plan.deployment, store=store))
         failure = Attempt(plan, command.run._replace(is_quiet=True), rule or broken[0], repeats=directory)
         with Progress() as watch:
             reduced = reduce_failure(failure, budget_us / 1_000_000, True, watch)

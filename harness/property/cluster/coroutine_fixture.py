@@ -3,7 +3,8 @@
 import inspect
 import pickle
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -13,15 +14,14 @@ from typing import Any, Self
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.cluster.live_cluster import LiveCluster
-from fencepost.harness.application.deployment.arguments import read_time_us
+from fencepost.harness.application.cluster.topic_access import Record, why_unknown
 from fencepost.harness.application.deployment.course import Verification
-from fencepost.harness.application.deployment.topic_access import Record, why_unknown
-from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.results.python_terms import in_python_terms
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.property.cluster.deployments import deployment_of
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
 from fencepost.harness.property.cluster.shared_objects import SharedObjects
 from fencepost.harness.property.cluster.unread_topics import unread_topics
@@ -34,6 +34,7 @@ from fencepost.harness.virtual.cluster import VirtualCluster
 from fencepost.harness.virtual.coroutines import Application, Ending, Program, launch_coroutine
 from fencepost.harness.virtual.difference import difference
 from fencepost.harness.virtual.patches import find_patches, lifted
+from fencepost.harness.virtual.preparation import prepare
 from fencepost.harness.virtual.supervisor import Launcher
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
@@ -89,11 +90,17 @@ class _TestTime(Time):
     inputs: Mapping[str, Any]
     cluster: _TestCluster = field(init=False)
 
-    def new_cluster(self, arguments: dict[str, Any], run: Run, watch: ProgressListener) -> _TestCluster:
-        try:
-            self.cluster = _TestCluster(Launcher(lambda _: partial(launch_coroutine, self.program)), **arguments)
-        except InputError as error:
-            raise InputError(f"@pytest.mark.virtual_cluster: {in_python_terms(str(error), is_virtual=True)}") from None
+    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> _TestCluster:
+        with _of_the_marker():
+            prepared = prepare(deployment, None, run, watch)
+            self.cluster = _TestCluster(
+                Launcher(lambda _: partial(launch_coroutine, self.program)),
+                deployment,
+                prepared,
+                seed=run.seed,
+                baseline=run.baseline,
+                directory=run.directory,
+            )
         self.shared.follow(self.cluster.observed)
         for topic, records in self.inputs.items():
             self.cluster.produce_many(topic, records)
@@ -157,20 +164,20 @@ class CoroutineCluster:
         self.calls += 1
         if not (callable(application) or inspect.isawaitable(application)):
             raise InputError(f"virtual_cluster.run: {application!r:.60} is not a coroutine function")
-        options = dict(self._options)
-        if unknown := sorted(options.keys() - inspect.signature(LiveCluster).parameters.keys()):
-            raise InputError(f"@pytest.mark.virtual_cluster: it has no argument {unknown[0]}; see LiveCluster")
-        own_seed, instances = options.pop("seed", 1), options.pop("instances", 1)
+        with _of_the_marker():
+            deployment, own_seed = deployment_of(self._options)
+        deployment = _for_coroutine(deployment, until_caught_up, restarts)
         seed = next(one for one in (context.seed, seed, own_seed) if one is not None)
         patches = find_patches(self._originals)
         with untraced(), lifted(patches):
             shared = SharedObjects(application)
-        time = _TestTime(Program(application, shared.inventory, patches, instances), shared, inputs or {})
-        plan = Plan(Command(["python"], None, restarts), real_time.perform, options, time=time, instances=instances)
-        timeout_us = read_time_us("timeout", options.get("timeout", "10m"))
-        plan = replace(plan, timeout_us=timeout_us, until_caught_up=until_caught_up)
+        time = _TestTime(
+            Program(application, shared.inventory, patches, len(deployment.instances)), shared, inputs or {}
+        )
+        plan = Plan(deployment, real_time.perform, time=time)
         given = [faults] if isinstance(faults, str | Mapping) else faults
         run = Run("test", seed, [one.to_data() if isinstance(one, Fault) else one for one in given], is_quiet=True)
+        run = run._replace(baseline=self._options.get("baseline"))
         if run.faults:
             note_tested(application_faults)
         try:
@@ -179,6 +186,23 @@ class CoroutineCluster:
         finally:
             if inspect.iscoroutine(application):
                 application.close()
+
+
+@contextmanager
+def _of_the_marker() -> Iterator[None]:
+    try:
+        yield
+    except InputError as error:
+        raise InputError(f"@pytest.mark.virtual_cluster: {in_python_terms(str(error), is_virtual=True)}") from None
+
+
+def _for_coroutine(deployment: Deployment, until_caught_up: bool, restarts: int) -> Deployment:
+    """The coroutine takes the place of each command. FENCEPOST_SERVICE tells it which service it is."""
+    services = [
+        replace(one, command=one.command._replace(words=["python"], restarts=restarts or one.command.restarts))
+        for one in deployment.services
+    ]
+    return replace(deployment, services=tuple(services), until_caught_up=until_caught_up or deployment.until_caught_up)
 
 
 def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
@@ -218,7 +242,7 @@ def _words(plan: Plan, run: Run, time: _TestTime, result: ApplicationResult, not
     """Store and repeat the run if the user will see it, and return its verdict."""
     lines = list(notes)
     if is_shown():
-        directory = store_failed_application(result, plan.cluster.get("records", True), plan.cluster.get("store"))
+        directory = store_failed_application(result, plan.deployment.keeps_records, plan.deployment.store)
         if directory is not None:
             again = plan.run(run, NO_PROGRESS)
             where = difference(Path(directory), again, time.cluster.observed.lines)

@@ -1,11 +1,19 @@
 """`LiveCluster` for tests. The commands use its base class, because they always report the verdict."""
 
-from typing import Self
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from typing import Any, Self
 
 from fencepost.harness.application.cluster import live_cluster
+from fencepost.harness.application.processes.output_tail import STDOUT
 from fencepost.harness.application.results.python_terms import in_python_terms
+from fencepost.harness.application.running.plan import run_directory
+from fencepost.harness.application.running.real_time import set_up
+from fencepost.harness.property.cluster.deployments import deployment_of
 from fencepost.harness.property.context import OpenedCluster, context
 from fencepost.harness.property.examples import note_run, warn_of
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.histories.errors import InputError
 
 
 class LiveCluster(live_cluster.LiveCluster):
@@ -31,3 +39,21 @@ class LiveCluster(live_cluster.LiveCluster):
             return f"{error}It had faults, commands or pipelines. To accept any verdict, call its result()."
         warn_of(in_python_terms(self.result().data["application"]["notes"]))
         return None
+
+
+class MarkedCluster(LiveCluster, live_cluster.DeployedCluster):
+    """The cluster of the fixture `live_cluster`."""
+
+
+@contextmanager
+def marked_cluster(options: Mapping[str, Any]) -> Iterator[LiveCluster]:
+    """Yield the running cluster of a marker, after the setup of its file. Raises InputError."""
+    (deployment, seed), directory = deployment_of(options), options.get("directory")
+    with ExitStack() as stack:
+        if deployment.file is not None and directory is None:
+            directory = stack.enter_context(run_directory())
+        seed = seed if context.seed is None else context.seed
+        cluster = stack.enter_context(MarkedCluster(deployment, seed, options.get("baseline"), directory))
+        if (deployment.setup or deployment.feeds) and not set_up(cluster, STDOUT, NO_PROGRESS):
+            raise InputError(cluster.course.failures[0])
+        yield cluster

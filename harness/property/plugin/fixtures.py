@@ -6,7 +6,7 @@ test can take them. They end early, with the fixtures that have used them, if a 
 
 import warnings
 from collections.abc import Generator, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -154,16 +154,14 @@ def fencepost_cluster() -> "ClusterUnderTest":
 def fencepost_live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
     """Fencepost's `live_cluster`, for a project that has its own fixture of that name."""
     from fencepost.harness.application.results.python_terms import in_python_terms
-    from fencepost.harness.property.cluster.live import LiveCluster
+    from fencepost.harness.property.cluster.live import marked_cluster
     from fencepost.harness.property.examples import warn_of
 
-    options = {"store": context.store, **_arguments(request.node, "live_cluster")}
+    options = _arguments(request.node, "live_cluster")
     schedule = options.pop("schedule", None) or []
-    with _refusing_live_marker():
-        live = LiveCluster(**options | ({} if context.seed is None else {"seed": context.seed}))
-    request.node.stash[LIVE] = live
-    with live:
+    with ExitStack() as stack:
         with _refusing_live_marker():
+            live = request.node.stash[LIVE] = stack.enter_context(marked_cluster(options))
             live.inject(*([schedule] if isinstance(schedule, str | dict) else schedule))
         yield live
     warn_of(in_python_terms(live.server.execution.gateway.refusals()))

@@ -51,6 +51,8 @@ KILL = "kill"
 DEBUG = "debug"
 
 # From both.
+#: (the path of the module that lists them) from the host; then (the stacks of all tasks and threads).
+STACKS = "stacks"
 #: (connection, bytes)
 DATA = "data"
 #: (connection)

@@ -5,6 +5,7 @@ Python only logs it, and for a task not before that is collected, which a signal
 
 import asyncio
 import gc
+import runpy
 import signal
 import threading
 import traceback
@@ -53,10 +54,17 @@ def install() -> None:
         _look_at_futures(is_killed=True)
         signal.raise_signal(signal.SIGKILL)
 
+    scheduler.handlers[channel.STACKS] = _tell_stacks
     scheduler.handlers[channel.KILL] = look_and_die
     set_attribute(VirtualLoop, "default_exception_handler", note_and_log)
     set_attribute(VirtualLoop, "close", look_and_close)
     threading.excepthook, scheduler.handlers[channel.SIGNAL] = note_and_log_thread, look_and_deliver
+
+
+def _tell_stacks(path: str) -> None:
+    """It also shows a dead task whose exception the application is about to drop, by cancelling it."""
+    probe = runpy.run_path(path)
+    scheduler.tell(channel.STACKS, probe["task_stacks"]() + probe["thread_stacks"]())
 
 
 def _look_at_futures(is_killed: bool = False) -> None:

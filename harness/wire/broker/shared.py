@@ -33,6 +33,7 @@ class SharedContext:
     users: those of the spec. Without any, there is no SASL. credentials: those of SCRAM, by user and mechanism.
     refused: why a connection was closed -> how often. shut_out: those reasons that are about TLS or a login.
     unsupported: those that are about a request or a version which the cluster does not have.
+    missing_topics: the first topics that clients have asked for when they did not exist.
     """
 
     def __init__(self, spec: WireSpec, config: EffectiveConfig, versions: Mapping[int, range]) -> None:
@@ -52,6 +53,7 @@ class SharedContext:
         self.refused: Counter[str] = Counter()
         self.shut_out: dict[str, None] = {}
         self.unsupported: set[str] = set()
+        self.missing_topics: set[str] = set()
         #: The real time at virtual time 0. It moves if virtual time is skipped, but the one for logs must not.
         self._origin_ms = self._log_origin_ms = 0
         self._uuids: dict[str, bytes] = {}

@@ -24,6 +24,7 @@ _MAX_DESCRIBED_PARTITIONS = 2000
 
 
 _ERRORS = Errors(before=(errors.LEADER_NOT_AVAILABLE,))
+_MOST_MISSING = 100
 
 
 @api(3, "Metadata", versions=(0, 13), records=[CREATION], errors=_ERRORS, offered_up_to={"zk": 12})
@@ -37,6 +38,12 @@ def handle(call: Call) -> None:
             call.respond(**stale)
             return
     call.image = call.broker.image
+    for topic in values["topics"]:
+        if (
+            topic["error_code"] == errors.UNKNOWN_TOPIC_OR_PARTITION
+            and len(call.context.missing_topics) < _MOST_MISSING
+        ):
+            call.context.missing_topics.add(topic["name"])
     if values["topics"] and (error := call.injected_error()):
         values["topics"] = [_failed(topic, error) for topic in values["topics"]]
     elif call.request.get("allow_auto_topic_creation", True) and call.context.is_enabled("auto.create.topics.enable"):

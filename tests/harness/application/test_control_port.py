@@ -19,7 +19,7 @@ from wire_messages import batch, record, request_frame, response_data
 from fencepost.harness.application.cluster import console
 from fencepost.harness.application.cluster.control_port import MAX_BODY_BYTES
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
-from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.results import load
 from fencepost.nemesis.kinds import KINDS
 

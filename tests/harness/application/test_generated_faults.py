@@ -6,12 +6,13 @@ from typing import Any
 
 import pytest
 
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.feeds import read_feed
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Layout, Occurrence, Schedule
-from fencepost.harness.application.processes.instances import Command
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, without
-from fencepost.harness.application.running.plan import Plan, read_feed
+from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.simulation.spec import RunSpec, check_spec
 from fencepost.histories.errors import InputError
@@ -115,7 +116,7 @@ def test_a_fault_takes_over_the_trigger_of_the_one_that_it_followed() -> None:
 
 
 def test_consecutive_seeds_spread_a_scenario_over_the_occurrences() -> None:
-    plan, schedule = Plan(Command(["true"]), real_time.perform), Schedule("lost-ack", ["lost-ack"])
+    plan, schedule = Plan(Deployment(), real_time.perform), Schedule("lost-ack", ["lost-ack"])
     numbers = [Reference(PIPELINE).run_of(plan, schedule, seed, seed).faults[0].number for seed in range(1, 9)]
     assert numbers[0] == 1
     assert len({number // 20 for number in numbers}) == 5
@@ -123,13 +124,13 @@ def test_consecutive_seeds_spread_a_scenario_over_the_occurrences() -> None:
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_every_scenario_can_wait_for_a_later_occurrence(name: str) -> None:
-    first = Occurrence(name, 9).faults(Layout([1, 2, 3], [1001, 1002], None, ""))[0]
+    first = Occurrence(name, 9).faults(Layout([1, 2, 3], [1001, 1002]))[0]
     trigger = first.get("at_point") or first["until"]
     assert (trigger["count"], trigger["point"] in PIPELINE.points) == (9, True)
 
 
 def test_an_outage_outlasts_the_longest_timeout() -> None:
-    faults = Occurrence("outage", 1, 7_000_000).faults(Layout([1, 2], [1001], None, ""))
+    faults = Occurrence("outage", 1, 7_000_000).faults(Layout([1, 2], [1001]))
     assert [(one["target"], one["duration"]) for one in faults] == [(f"node {n}", "12000000us") for n in (1, 2)]
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.harness.application.processes.instances import Command
+from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.campaign import ApplicationSubject
@@ -47,7 +47,7 @@ def reduce(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Reduce:
 
         monkeypatch.setattr(reduction, "attempt", attempt)
         reference = Reference(Profile({"application:fetched": 9}))
-        subject = ApplicationSubject(Plan(Command(["true"]), real_time.perform, **plan), reference)
+        subject = ApplicationSubject(Plan(Deployment(), real_time.perform, **plan), reference)
         failure = SeedOutcome(1, "invalid", violations=[{"rule": "NoLostWrite"}], faults=json.dumps(FAULTS))
         campaign = Campaign(CampaignConfig(RunSpec(1), 1, 1, 1, tmp_path, subject=subject), [failure])
         return reduce_failures(campaign, budget_s, shrinks, NO_PROGRESS)["NoLostWrite"]
@@ -91,7 +91,7 @@ def test_an_exact_run_keeps_only_a_part_and_gets_errors_in_place_of_faults(monke
         return Tried({"rule": one.rule} if fails else None, list(range(5)), "", None, None, guesses, errors)
 
     monkeypatch.setattr(reduction, "attempt", attempt)
-    plan = Plan(Command(["true"]), real_time.perform, is_exact=True)
+    plan = Plan(Deployment(), real_time.perform, is_exact=True)
     reduced = reduction.reduce_failure(Attempt(plan, Run("one", 1, pauses), "Rule"), 600, True, NO_PROGRESS)
     assert reduced.part == "the reader"
     assert [(one["kind"], one["at_us"]) for one in reduced.faults] == [("pause", 2_000_000), ("fail", 2_000_000)]

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
-from fencepost.harness.application.processes import real_supervisor, socket_holders
+from fencepost.harness.application.processes import socket_holders
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the launchers and the lookups are Linux's")
 
@@ -167,8 +167,7 @@ def test_without_proc_requests_reveal_a_survivor_of_a_pause(
     ids=["ignored", "not-passed-on", "obeyed"],
 )
 def test_a_stop_that_lasts_until_the_end(command: list[str], words: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fencepost.harness.application.processes.instances.STOP_S", 1)
-    monkeypatch.setattr(real_supervisor, "STOP_S", 1)
+    monkeypatch.setattr("fencepost.harness.application.deployment.building.GRACE_US", 1_000_000)
     with running(command) as cluster:
         cluster.inject(fault(cluster, "shutdown", "1m"))
     assert words in misses(cluster) if words else not misses(cluster)

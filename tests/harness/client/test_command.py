@@ -15,7 +15,7 @@ from locations import ROOT
 
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
-from fencepost.harness.application.processes.instances import Command as DriverCommand
+from fencepost.harness.application.deployment import building
 from fencepost.harness.application.results import load
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.cli.commands.client import LIBRARIES
@@ -46,9 +46,8 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 def result_of(library: str, *faults: object, seed: int = 2, **cluster: object):
     words = shipped_driver(library, None)
     plan = perform.ClientPlan(
-        DriverCommand(words, None, perform.RESTARTS),
+        building.describe({"command": words, **perform.CLUSTER, **cluster}),
         perform.perform,
-        perform.CLUSTER | cluster,
         library=describe(words, {}),
     )
     result = plan.run(Run("test", seed, faults), NO_PROGRESS)

@@ -14,12 +14,15 @@ from typing import NamedTuple, TypeVar
 
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.application.results.missed_faults import partitions_so_far
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
 from fencepost.harness.wire.codec.schemas import error_codes
 from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.spec import Topic
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.suggestions import nearest
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, LeaderStart
+from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.nemesis.core.targets import is_topic
 
@@ -141,9 +144,16 @@ class Writer:
         return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
 
 
-def partitions_so_far(execution: WireExecution) -> set[str]:
-    """Return the partitions that have had a leader, also those of deleted topics."""
-    return {one.key for one in execution.recorder.events if isinstance(one, LeaderStart)}
+def topics_of(execution: WireExecution) -> list[Topic]:
+    """Return the topics that exist, without Kafka's own."""
+    images = [broker.image for broker in execution.cluster.running_brokers().values()]
+    topics: dict[str, Topic] = {}
+    for image, name in [(one, name) for one in images for name in one.topics]:
+        partitions = list(image.topic_partitions(image.topics[name]))
+        if partitions and name not in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC):
+            configs = {key[2]: value for key, value in sorted(image.configs.items()) if key[:2] == ("topic", name)}
+            topics[name] = Topic(name, len(partitions), len(partitions[0].replicas), configs)
+    return [topics[name] for name in sorted(topics)]
 
 
 def why_unknown(server: ClusterServer, course: Course, topic: str) -> str | None:
@@ -151,7 +161,7 @@ def why_unknown(server: ClusterServer, course: Course, topic: str) -> str | None
     with server.locked() as execution:
         known = {partition.rpartition("-")[0] for partition in partitions_so_far(execution)}
         known.update(*(broker.image.topics for broker in execution.cluster.running_brokers().values()))
-    known.update(name for pipeline in course.pipelines for side in pipeline for name in side.split(",") if name)
+    known.update(course.expected.topics)
     if topic in known:
         return None
     near = nearest(topic, sorted(known))

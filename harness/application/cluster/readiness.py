@@ -1,0 +1,92 @@
+"""Decides from an application's requests whether it is ready for input.
+
+A new group starts at the end of its partitions by default, so it would never see what is written before its first
+fetch. In production it has offsets.
+"""
+
+import json
+from collections.abc import Collection
+
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.recording import Kind
+from fencepost.histories.event import OK
+from fencepost.histories.vocabulary import (
+    OWN_CLIENT_ID,
+    AppAssignment,
+    AppFetch,
+    AppProduce,
+    AppRequest,
+    AppWait,
+    LeaderStart,
+)
+
+#: How long after the last news it waits: for an instance that may not use Kafka, once all input is being read;
+_FOR_IDLE_INSTANCE_US = 10_000_000
+#: for a partition that nobody may ever read; and for that while an instance has not even connected.
+_FOR_READER_US, _FOR_START_US = 30_000_000, 120_000_000
+#: After a rebalance, a consumer without offsets looks for the end of its partitions again.
+_SETTLED_US = 1_000_000
+
+
+class Readiness:
+    """Follows the start of an application.
+
+    topics: those that it is to read.
+    limit_us: the user's time limit for progress, or None. It shortens the wait for a reader.
+    """
+
+    def __init__(self, execution: WireExecution, topics: Collection[str], limit_us: int | None) -> None:
+        self._execution, self._topics = execution, topics
+        self._for_reader_us = min(_FOR_READER_US, max(limit_us or _FOR_READER_US, _FOR_IDLE_INSTANCE_US))
+        self._first_event, self._events, self._inputs = len(execution.recorder.events), 0, len(execution.inputs)
+        self._partitions: set[str] = set()
+        self._reads: set[tuple[int, str]] = set()
+        self._connected: set[int] = set()
+        self._working: set[int] = set()
+        self._assignments: dict[tuple[int, str, str | None], AppAssignment] = {}
+        self._news_us, self._rebalanced_us = execution.cluster.now_us, 0
+
+    @property
+    def unread(self) -> list[str]:
+        """The partitions of its topics that nobody has fetched."""
+        return sorted(self._partitions - {partition for _, partition in self._reads})
+
+    def restart_clock(self) -> None:
+        """Begin to wait anew, because the application has only now been told what to read."""
+        self._news_us = self._execution.cluster.now_us
+
+    def is_due(self, running: Collection[int]) -> bool:
+        """Return whether these instances are ready, or more waiting is of no use. Call it with the cluster's lock."""
+        self._read()
+        now_us = self._execution.cluster.now_us
+        waited_us = now_us - self._news_us
+        if self.unread or not self._working:
+            return waited_us >= (self._for_reader_us if self._connected.issuperset(running) else _FOR_START_US)
+        assignments = [one for one in self._assignments.values() if one.instance in running]
+        owed = {(one.instance, key) for one in assignments for key in self._partitions.intersection(one.partitions)}
+        if self._working.issuperset(running) and owed <= self._reads and now_us >= self._rebalanced_us + _SETTLED_US:
+            return True
+        return waited_us >= _FOR_IDLE_INSTANCE_US
+
+    def _read(self) -> None:
+        execution, known = self._execution, (len(self._reads), len(self._connected), len(self._working))
+        opened = [one for one in execution.inputs[self._inputs :] if one.kind == Kind.OPEN]
+        self._connected.update(json.loads(one.data)[0] for one in opened)
+        for event in execution.recorder.events[self._events :]:
+            if isinstance(event, LeaderStart) and event.key.rpartition("-")[0] in self._topics:
+                self._partitions.add(event.key)
+            elif isinstance(event, AppRequest) and event.type == OK and event.index >= self._first_event:
+                self._take(event)
+        self._events, self._inputs = len(execution.recorder.events), len(execution.inputs)
+        if known != (len(self._reads), len(self._connected), len(self._working)):
+            self.restart_clock()
+
+    def _take(self, answer: AppRequest) -> None:
+        if answer.client_id != OWN_CLIENT_ID and isinstance(answer, AppFetch | AppWait | AppAssignment | AppProduce):
+            self._working.add(answer.instance)
+        if isinstance(answer, AppFetch | AppWait):
+            self._reads.add((answer.instance, answer.key))
+        elif isinstance(answer, AppAssignment):
+            if (consumer := (answer.instance, answer.key, answer.client_id)) in self._assignments:
+                self._rebalanced_us = answer.time_us
+            self._assignments[consumer] = answer

@@ -1,0 +1,203 @@
+"""The running services of a deployment: waits until they are ready, gives them input, and waits for their work."""
+
+import contextlib
+from collections.abc import Callable, Sequence
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.cluster.feeder import FEED_US, Feeder
+from fencepost.harness.application.cluster.readiness import Readiness
+from fencepost.harness.application.cluster.topic_access import Writer
+from fencepost.harness.application.cluster.watch import WATCH_S, ProgressWatch, Status
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.description import Service
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.application.processes.command import Command
+from fencepost.harness.application.processes.instances import Supervisor
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.histories.durations import duration, seconds
+from fencepost.histories.errors import InputError
+
+#: The limit for one call of a service's `ready`.
+_READY_S = 10
+
+
+def create_fed_topics(server: ClusterServer, course: Course) -> None:
+    """Create the topics of the feeds, because a consumer is not ready before it has their partitions."""
+    try:
+        for topic in course.deployment.fed:
+            Writer(server).write(topic, [], None)
+    except InputError as error:
+        course.note_failures([f"--feed: {error}"])
+
+
+class RunningServices:
+    """The services of the course's deployment. Close it before they are stopped. watch: is told what they wait for."""
+
+    def __init__(self, server: ClusterServer, course: Course, watch: ProgressListener) -> None:
+        self._server, self._course, self._deployment, self._watch = server, course, course.deployment, watch
+        self._progress = ProgressWatch(server, course)
+        self._started: list[tuple[Service, Supervisor]] = []
+        self._feeder: Feeder | None = None
+        self._closing = contextlib.ExitStack()
+        inputs = {topic for pipeline in course.expected.pipelines for topic in pipeline.inputs}
+        with server.locked() as execution:
+            self._readiness = Readiness(
+                execution, inputs.union(self._deployment.fed), course.expected.recover_within_us
+            )
+
+    def start(self, supervise: Callable[[Command, Sequence[int]], Supervisor]) -> bool:
+        """Start the services, and the feeds once they are ready. Return whether the run can go on.
+
+        supervise: starts a command on these instances. Raises InputError.
+        """
+        deployment = self._deployment
+        for service in deployment.services:
+            self._started.append((service, supervise(service.command, deployment.numbers_of(service.name))))
+        if not all(self._prepare(service, supervisor) for service, supervisor in self._started):
+            return False
+        if deployment.feeds:
+            if not self._wait_for_readers():
+                self._note_early_end()
+                return False
+            self._note_start_of_feed()
+            feeder = Feeder(self._server, deployment.feeds, deployment.duration_us, deployment.expected.needs_baseline)
+            self._feeder = self._closing.enter_context(feeder)
+        return True
+
+    def wait_for_feed(self) -> bool:
+        """Wait until the feeds have written all. Return whether the run can go on."""
+        if (feeder := self._feeder) is None:
+            return True
+
+        def is_fed(status: Status) -> bool:
+            feeder.steer(status.is_back)
+            return feeder.is_done
+
+        limit_us = (self._deployment.duration_us or FEED_US) + self._deployment.timeout_us
+        is_done = self._wait(is_fed, limit_us, self._late("caught up"))
+        if not feeder.is_done:
+            self._note_early_end()
+        self.close()
+        return is_done and feeder.failure is None
+
+    def wait_for_end(self) -> None:
+        """Wait until the services have ended, or are to be stopped."""
+        deployment, late = self._deployment, self._late("caught up")
+
+        def is_done(status: Status) -> bool:
+            return status.is_caught_up and (deployment.until_caught_up or bool(deployment.feeds))
+
+        if deployment.duration_us is not None and not deployment.feeds:
+            # Faults that a seed has chosen may come late, and the application gets its time to recover from them.
+            if not self._wait(is_done, deployment.duration_us) and self._course.is_seeded:
+                self._wait(lambda status: status.has_recovered, deployment.timeout_us, late)
+        elif deployment.until_caught_up or deployment.feeds:
+            if self.wait_for_feed():
+                self._wait(is_done, deployment.timeout_us, late)
+        else:
+            late = self._late("ended", "give a service --until-caught-up or a --duration, or raise --timeout")
+            self._wait(is_done, deployment.timeout_us, late)
+
+    def close(self) -> None:
+        """Stop the feeds."""
+        self._closing.close()
+        if self._feeder is not None and self._feeder.failure is not None:
+            self._course.note_failures([self._feeder.failure])
+        self._feeder = None
+
+    # --- the start ----------------------------------------------------------------------------------------------------
+
+    def _prepare(self, service: Service, supervisor: Supervisor) -> bool:
+        """Wait for the service's `ready`, and run its `after-ready`."""
+        if service.ready is not None and not self._server.is_real_time:
+            self._course.notes.append(f"{service.ready.option} was not run, because virtual time opens no port")
+        elif service.ready is not None and not self._wait_until_ready(service, supervisor):
+            return False
+        if service.after_ready is None:
+            return True
+        if service.ready is None and not self._wait_for_readers():
+            self._course.note_failures([f"{service.after_ready.option} was not run, because the service was not ready"])
+            return False
+        self._watch.at(0, f"running {service.after_ready.option}")
+        first, limit_s = self._deployment.numbers_of(service.name)[0], self._deployment.timeout_us / 1_000_000
+        if (failure := supervisor.run_for(first, service.after_ready, limit_s)) is not None:
+            self._course.note_failures([failure])
+        self._readiness.restart_clock()
+        return failure is None
+
+    def _wait_until_ready(self, service: Service, supervisor: Supervisor) -> bool:
+        #: How the last test of each instance has failed, or None.
+        failures: dict[int, str | None] = {}
+
+        def is_ready(_: Status) -> bool:
+            assert service.ready is not None
+            running = supervisor.running
+            for number in running:
+                if number not in failures or failures[number] is not None:
+                    failures[number] = supervisor.run_for(number, service.ready, _READY_S)
+            return bool(running) and not any(failures[number] for number in running)
+
+        if self._wait(is_ready, self._deployment.timeout_us, words=f"waiting until service {service.name} is ready"):
+            self._readiness.restart_clock()
+            return True
+        why = next(filter(None, failures.values()), "it had ended")
+        self._course.note_failures([f"service {service.name} did not become ready: {why}"])
+        return False
+
+    def _wait_for_readers(self) -> bool:
+        def is_due(_: Status) -> bool:
+            running = [number for _, supervisor in self._started for number in supervisor.running]
+            with self._server.locked():
+                # A fault can delay the start. But a scenario waits for the input.
+                if self._progress.healed_us > self._server.execution.cluster.now_us and not self._course.scenarios:
+                    self._readiness.restart_clock()
+                return self._readiness.is_due(running)
+
+        late = self._late("begun to read", "check the topics of --feed and --pipeline, or raise --timeout")
+        return self._wait(is_due, self._deployment.timeout_us, late, "waiting until the input is being read")
+
+    def _note_start_of_feed(self) -> None:
+        course, now_us = self._course, self._server.execution.cluster.now_us
+        if unread := self._readiness.unread:
+            course.notes.append(f"the feed began at {seconds(now_us)}, although nobody had fetched {unread[0]}")
+        if 0 < self._progress.healed_us < now_us and not (course.is_seeded or course.scenarios):
+            course.notes.append("a fault had ended before the feed began; it can wait for application:working")
+
+    def _note_early_end(self) -> None:
+        if all(supervisor.has_ended and not supervisor.failures for _, supervisor in self._started):
+            why = "the command ended while --feed was still writing; it must run until it is stopped"
+            self._course.gaps.append(Gap(GapKind.UNFINISHED, why))
+
+    # --- waiting ------------------------------------------------------------------------------------------------------
+
+    def _late(self, what: str, advice: str = "raise --timeout") -> str:
+        return f"the command had not {what} after {duration(self._deployment.timeout_us)}; {advice}"
+
+    def _wait(self, is_done: Callable[[Status], bool], limit_us: int, late: str = "", words: str = "") -> bool:
+        """Return whether the condition has come to hold. Otherwise the services have ended or stalled, or are late.
+
+        late: the failure if the time is up. words: what it waits for, if the status does not say that.
+        """
+        deadline_s = self._server.monotonic_s() + limit_us / 1_000_000
+        while (left_s := deadline_s - self._server.monotonic_s()) > 0:
+            if active := self._active():
+                active[0].wait(min(WATCH_S, left_s))
+            if not self._active():
+                return False
+            status = self._progress.status()
+            self._watch.at(0, words or status.words)
+            if status.is_stalled:
+                self._course.stuck = status.behind
+                return False
+            if is_done(status):
+                return True
+        if late:
+            self._started[0][1].failures.append(late)
+            self._course.stuck = self._progress.status().behind
+        return False
+
+    def _active(self) -> list[Supervisor]:
+        """Return the supervisors of the services that go on. One failure ends the run."""
+        supervisors = [supervisor for _, supervisor in self._started]
+        has_failed = self._server.error is not None or any(one.failures for one in supervisors)
+        return [] if has_failed else [one for one in supervisors if not one.has_ended]

@@ -1,0 +1,143 @@
+"""Builds the description of a deployment from arguments and a file. All functions raise InputError."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import fields, replace
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.application.deployment import arguments as reading
+from fencepost.harness.application.deployment.config_file import KEYS, ConfigFile
+from fencepost.harness.application.deployment.description import (
+    MOST_INSTANCES,
+    ClusterOptions,
+    Deployment,
+    Expectations,
+    Pipeline,
+    Service,
+)
+from fencepost.harness.application.deployment.feeds import Feed, read_feed
+from fencepost.harness.application.deployment.security import read_users
+from fencepost.harness.application.processes.command import GRACE_US, Command, Controls, Environment
+from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.histories.errors import InputError
+
+
+def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed: Collection[str] = ()) -> Deployment:
+    """Return the deployment.
+
+    arguments: those of `LiveCluster`, `feeds`, and those that `config_file.KEYS` names. None means "not given".
+    file: it adds its services and feeds. Its other settings must be among the arguments.
+    typed: the arguments that the user has given beside the file. They override its tables too.
+    """
+    given = _Given(arguments, file, typed)
+    services, defaults = given.services(), Deployment()
+    if not 1 <= sum(service.instances for service in services) <= MOST_INSTANCES:
+        raise InputError(f"the instances must be 1 to {MOST_INSTANCES} in all")
+    return Deployment(
+        expected=given.expectations(services),
+        cluster=given.cluster(),
+        services=services,
+        feeds=given.feeds(),
+        setup=given.shell_command("setup"),
+        duration_us=given.time_us("duration"),
+        until_caught_up=arguments.get("until_caught_up", False),
+        timeout_us=given.time_us("timeout") or defaults.timeout_us,
+        store=Path(arguments.get("store", defaults.store)),
+        keeps_records=arguments.get("records", True),
+        file=None if file is None else file.path,
+    )
+
+
+class _Given:
+    """The arguments of `describe`."""
+
+    def __init__(self, arguments: Mapping[str, Any], file: ConfigFile | None, typed: Collection[str]) -> None:
+        self._values = {name: value for name, value in arguments.items() if value is not None}
+        self._file, self._typed = file, typed
+
+    def time_us(self, name: str) -> int | None:
+        return reading.read_time_us(_option(name), self._values[name]) if name in self._values else None
+
+    def shell_command(self, name: str) -> ShellCommand | None:
+        if name not in self._values:
+            return None
+        return ShellCommand(_option(name), self._values[name], self._directory_of(name))
+
+    def cluster(self) -> ClusterOptions:
+        values = self._values
+        cluster = ClusterOptions(**{one.name: values[one.name] for one in fields(ClusterOptions) if one.name in values})
+        if cluster.mode not in ("kraft", "zk"):
+            raise InputError("the mode must be kraft or zk")
+        from_file, remarks = reading.read_broker_file(values.get("server_properties"), cluster.mode)
+        return replace(
+            cluster,
+            topics=tuple(reading.read_topics(values.get("topics", ()), values.get("topic_config"))),
+            properties=from_file | reading.as_texts(cluster.properties),
+            bugs=tuple(reading.several(cluster.bugs)),
+            users=read_users(cluster.users),
+            remarks=tuple(remarks),
+        )
+
+    def expectations(self, services: Sequence[Service]) -> Expectations:
+        pipelines = [
+            *_pipelines(self._values.get("pipelines", ())),
+            *(one for each in services for one in each.pipelines),
+        ]
+        expected = Expectations(
+            **{name: self._values[name] for name in ("key", "expect") if name in self._values},
+            pipelines=tuple(dict.fromkeys(pipelines)),
+            allow=tuple(reading.read_allowances(self._values.get("allow", ()))),
+            recover_within_us=self.time_us("recover_within"),
+            verify=self.shell_command("verify"),
+            input_ids=self.shell_command("input_ids"),
+            output_ids=self.shell_command("output_ids"),
+        )
+        reading.check_combination(expected)
+        return expected
+
+    def feeds(self) -> tuple[Feed, ...]:
+        """`--feed` replaces the feeds of the file, and keeps the templates of its topic."""
+        in_file = () if self._file is None else self._file.feeds
+        by_topic, typed = {feed.topic: feed for feed in in_file}, map(read_feed, self._values.get("feeds", ()))
+        return tuple(replace(by_topic.get(one.topic, one), per_second=one.per_second) for one in typed) or in_file
+
+    def services(self) -> tuple[Service, ...]:
+        if self._file is None or not self._file.services:
+            return (self._service("", {}),)
+        if "command" in self._typed and len(self._file.services) > 1:
+            raise InputError(f"{self._file.path} has several services, so one command cannot replace theirs; remove it")
+        return tuple(self._service(name, table) for name, table in self._file.services.items())
+
+    def _service(self, name: str, table: Mapping[str, Any]) -> Service:
+        prefix = f"service.{name}." if name else ""
+
+        def setting(key: str, default: Any) -> Any:
+            argument = str(KEYS[key].argument)
+            return table[key] if key in table and argument not in self._typed else self._values.get(argument, default)
+
+        def hook(key: str) -> ShellCommand | None:
+            return ShellCommand(prefix + key, table[key], self._directory_of(prefix + key)) if key in table else None
+
+        words = setting("command", ())
+        command = Command(
+            ShellCommand(f"{prefix}command", words) if isinstance(words, str) else tuple(words),
+            restarts=setting("restarts", 0),
+            service=name,
+            directory=self._directory_of("command"),
+            environment=Environment(tuple(table.get("environment", {}).items())),
+            grace_us=reading.read_time_us("--grace-period", setting("grace-period", GRACE_US / 1_000_000)),
+            controls=Controls(hook("kill"), hook("pause"), hook("resume")),
+        )
+        pipelines = () if "pipelines" in self._typed else _pipelines(table.get("pipeline", ()))
+        return Service(command, setting("instances", 1), pipelines, hook("ready"), hook("after-ready"))
+
+    def _directory_of(self, name: str) -> str | None:
+        return None if self._file is None or name in self._typed else self._file.directory
+
+
+def _pipelines(texts: Sequence[str]) -> tuple[Pipeline, ...]:
+    return tuple(map(reading.read_pipeline, reading.several(texts)))
+
+
+def _option(argument: str) -> str:
+    return f"--{argument.replace('_', '-')}"

@@ -1,0 +1,183 @@
+"""`fencepost.toml`: the options of `exec`, with named services and the templates of feeds."""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from fencepost.harness.application.deployment import file_values as values
+from fencepost.harness.application.deployment.arguments import read_allowances, read_pipeline, read_topics
+from fencepost.harness.application.deployment.feeds import MOST_PER_SECOND, Feed, Template, rate_in, read_feed
+from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
+from fencepost.histories.errors import InputError
+from fencepost.nemesis.core.targets import is_topic
+
+DEFAULT_FILE = Path("fencepost.toml")
+SERVICE_NAME = re.compile(r"[A-Za-z0-9][\w.-]{0,39}", re.ASCII)
+
+
+class Key(NamedTuple):
+    """A key at the top of the file.
+
+    argument: its name for `describe`; None if only the command line uses it.
+    is_path: it counts from the file's folder.
+    """
+
+    convert: Convert
+    argument: str | None = None
+    is_path: bool = False
+
+
+def _checked_by(read: Convert) -> Convert:
+    """Check texts early, so that the error names the file."""
+
+    def convert(value: object) -> list[str]:
+        for text in values.words(value):
+            read(text)
+        return values.words(value)
+
+    return convert
+
+
+def _described(convert: Convert, *keys: str) -> dict[str, Key]:
+    return {key: Key(convert, key.replace("-", "_")) for key in keys}
+
+
+def _rate(value: object) -> float:
+    if (rate := rate_in(str(value))) is None:
+        raise InputError(f"it must be the records per second, above 0 and at most {MOST_PER_SECOND:,}")
+    return rate
+
+
+def _template(value: object) -> Template:
+    return Template(values.text(value))
+
+
+def _headers(value: object) -> tuple[tuple[str, Template], ...]:
+    return tuple((name, Template(text)) for name, text in values.pairs(value).items())
+
+
+def _environment(value: object) -> dict[str, str]:
+    variables = values.pairs(value)
+    if not all(name and "=" not in name for name in variables):
+        raise InputError("the name of a variable cannot be empty or have =")
+    if "{bootstrap}" not in variables.get("KAFKA_BOOTSTRAP_SERVERS", "{bootstrap}"):
+        raise InputError("KAFKA_BOOTSTRAP_SERVERS would lead to another cluster; remove it, because Fencepost sets it")
+    return variables
+
+
+KEYS: dict[str, Key] = {
+    "command": Key(values.command, "command"),
+    "topic": Key(_checked_by(lambda text: read_topics(str(text), None)), "topics"),
+    "pipeline": Key(_checked_by(lambda text: read_pipeline(str(text))), "pipelines"),
+    "allow": Key(_checked_by(lambda text: read_allowances(str(text))), "allow"),
+    "bug": Key(values.words, "bugs"),
+    "user": Key(values.words, "users"),
+    "broker-property": Key(values.pairs, "properties"),
+    "topic-config": Key(values.pairs, "topic_config"),
+    "store": Key(values.word, "store", is_path=True),
+    **_described(values.word, "key", "expect", "mode", "host", "advertised-host"),
+    **_described(values.shell_line, "setup", "verify", "input-ids", "output-ids"),
+    **_described(values.time, "recover-within", "duration", "timeout", "grace-period"),
+    **_described(values.number, "instances", "restarts", "seed", "port"),
+    **_described(values.number, "brokers", "controllers", "zookeepers", "first-broker-id"),
+    **_described(values.flag, "combined", "tls", "client-certs", "records", "strict", "until-caught-up"),
+    **dict.fromkeys(("cluster-file", "server-properties", "env-file"), Key(values.words, is_path=True)),
+    "junit": Key(values.word, is_path=True),
+    "schedule": Key(values.words),
+    "faults": Key(lambda value: ",".join(values.words(value))),
+    **dict.fromkeys(("dask", "keep", "time-limit", "budget"), Key(values.word)),
+    **dict.fromkeys(("runs", "first", "jobs"), Key(values.number)),
+    **dict.fromkeys(("virtual-time", "until-failure", "resume", "shrink", "verbose", "json"), Key(values.flag)),
+}
+#: The options that say the opposite of a key.
+_NEGATIONS = {"no-records": "records", "no-shrink": "shrink"}
+#: The keys that a service may have in place of those at the top.
+_INHERITED = ("command", "instances", "pipeline", "restarts", "grace-period")
+SERVICE_KEYS: dict[str, Convert] = {
+    **{key: KEYS[key].convert for key in _INHERITED},
+    "environment": _environment,
+    **dict.fromkeys(("ready", "after-ready", "kill", "pause", "resume"), values.shell_line),
+}
+FEED_KEYS: dict[str, Convert] = {"rate": _rate, "key": _template, "value": _template, "headers": _headers}
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class ConfigFile:
+    """The checked content of a file.
+
+    settings: the values of `KEYS`.
+    services: by name, the values of `SERVICE_KEYS`.
+    """
+
+    path: Path
+    settings: Mapping[str, Any]
+    services: Mapping[str, Mapping[str, Any]]
+    feeds: tuple[Feed, ...]
+
+    @property
+    def directory(self) -> str | None:
+        """Where its commands run; None for the current directory."""
+        return None if self.path.parent == Path() else str(self.path.parent)
+
+    def arguments(self) -> dict[str, Any]:
+        """Return its settings as arguments of `describe`, without those that only the command line uses."""
+        return {name: value for key, value in self.settings.items() if (name := KEYS[key].argument)}
+
+
+def read_config(path: Path) -> ConfigFile:
+    """Read a file. Raises InputError, which names the file and the key."""
+    with inside(path):
+        known = {key: one.convert for key, one in KEYS.items()} | dict.fromkeys(_NEGATIONS, values.flag)
+        settings = read_keys(values.read_toml(path), known | {"service": values.table, "feed": lambda value: value})
+        for negation, key in _NEGATIONS.items():
+            if negation in settings:
+                settings[key] = not settings.pop(negation)
+        services = {name: _service(name, table) for name, table in settings.pop("service", {}).items()}
+        feeds = _feeds(settings.pop("feed", []))
+        if services and "command" in settings:
+            raise InputError("command: with named services, each has its own; put it into a table [service.NAME]")
+    return ConfigFile(path, {key: _from_folder(path, key, value) for key, value in settings.items()}, services, feeds)
+
+
+def _from_folder(file: Path, key: str, value: Any) -> Any:
+    """A schedule may also be the name of a scenario or of an example."""
+    if isinstance(value, list):
+        return [_from_folder(file, key, one) for one in value]
+    is_path = KEYS[key].is_path or (key == "schedule" and re.search(r"/|\.json$", value))
+    return str(file.parent / value) if is_path else value
+
+
+def _service(name: str, table: object) -> dict[str, Any]:
+    if not SERVICE_NAME.fullmatch(name):
+        raise InputError(f"service {name!r:.60}: a name has 1 to 40 letters, digits, '.', '_' and '-'")
+    with inside(f"service.{name}"):
+        service = read_keys(table, SERVICE_KEYS, [*KEYS, "feed"])
+        if "command" not in service:
+            raise InputError('it has no command; add one, such as command = "python app.py"')
+        if ("pause" in service) != ("resume" in service):
+            raise InputError("pause and resume belong together; give both commands")
+        if service.get("instances") == 0:
+            raise InputError("instances: it must be at least 1")
+    return service
+
+
+def _feeds(given: object) -> tuple[Feed, ...]:
+    if not isinstance(given, dict):
+        with inside("feed"):
+            return tuple(map(read_feed, values.words(given)))
+    feeds = []
+    for topic, table in given.items():
+        if not is_topic(topic):
+            raise InputError(f"feed {topic!r:.60}: a topic's name has 1 to 249 letters, digits, '.', '_' and '-'")
+        with inside(f"feed.{topic}"):
+            # TOML takes [feed.shop.orders] for a table inside another.
+            keys = values.table(table)
+            inner = {key: one for key, one in keys.items() if isinstance(one, dict) and key not in FEED_KEYS}
+            if len(inner) < len(keys) or not keys:
+                fields = read_keys(keys, FEED_KEYS, KEYS)
+                feed = Feed(topic)
+                feeds.append(replace(feed, per_second=fields.pop("rate", feed.per_second), **fields))
+        feeds += _feeds({f"{topic}.{key}": one for key, one in inner.items()})
+    return tuple(feeds)

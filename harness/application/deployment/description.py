@@ -1,0 +1,180 @@
+"""All that the user has asked for, whether by options, in a file or in a marker of pytest. No run changes it."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import NamedTuple, Self
+
+from fencepost.harness.application.deployment.feeds import Feed
+from fencepost.harness.application.deployment.scenarios import Aim
+from fencepost.harness.application.deployment.security import Users
+from fencepost.harness.application.processes.command import Command
+from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.harness.wire.server import LOOPBACK
+from fencepost.harness.wire.spec import Topic
+
+MOST_INSTANCES = 32
+
+
+class Pipeline(NamedTuple):
+    """The topics on the two sides of a pipeline. A side without any stands for the ids that a command prints."""
+
+    inputs: tuple[str, ...]
+    outputs: tuple[str, ...]
+
+    @property
+    def sides(self) -> list[str]:
+        """The two sides as a history's header has them."""
+        return [",".join(self.inputs), ",".join(self.outputs)]
+
+    def __str__(self) -> str:
+        return ":".join(self.sides)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterOptions:
+    """The simulated cluster. `LiveCluster` documents the fields.
+
+    remarks: what the user should know about the file of `server_properties`.
+    """
+
+    topics: tuple[Topic, ...] = ()
+    mode: str = "kraft"
+    brokers: int = 3
+    controllers: int = 3
+    zookeepers: int = 3
+    combined: bool = False
+    first_broker_id: int = 1
+    properties: Mapping[str, str] = field(default_factory=dict)
+    bugs: tuple[str, ...] = ()
+    strict: bool = False
+    host: str = LOOPBACK
+    port: int = 0
+    advertised_host: str | None = None
+    users: Users = field(default_factory=lambda: Users({}, ()))
+    tls: bool = False
+    client_certs: bool = False
+    remarks: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Expectations:
+    """What the application must do. `LiveCluster` documents the fields."""
+
+    pipelines: tuple[Pipeline, ...] = ()
+    key: str = "key"
+    expect: str = "each"
+    allow: tuple[str, ...] = ()
+    recover_within_us: int | None = None
+    verify: ShellCommand | None = None
+    input_ids: ShellCommand | None = None
+    output_ids: ShellCommand | None = None
+
+    @property
+    def needs_baseline(self) -> bool:
+        """Whether the outputs are compared with those of runs without faults."""
+        return self.expect != "each"
+
+    @property
+    def topics(self) -> list[str]:
+        """The topics on both sides of all pipelines."""
+        return [topic for pipeline in self.pipelines for side in pipeline for topic in side]
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    """One program of the application.
+
+    command: how it is run. It has no words if the user starts the clients.
+    pipelines: those of the deployment that are known to be its work.
+    ready: succeeds once an instance is ready.
+    after_ready: is run once, when all instances are ready.
+    """
+
+    command: Command = field(default_factory=lambda: Command(()))
+    instances: int = 1
+    pipelines: tuple[Pipeline, ...] = ()
+    ready: ShellCommand | None = None
+    after_ready: ShellCommand | None = None
+
+    @property
+    def name(self) -> str:
+        """Its name in messages. It is empty for the one command of a command line."""
+        return self.command.service
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Deployment:
+    """An application with its cluster, its input, and what is expected of it.
+
+    setup: is run before the services, without faults.
+    duration_us: how long the feeds write; without feeds, when the services are stopped.
+    until_caught_up: the services are stopped when their work is done.
+    timeout_us: the limit for each command, and for each wait.
+    store: where runs are stored.
+    keeps_records: they have what the clients sent.
+    file: the file that describes it, if there is one.
+    """
+
+    cluster: ClusterOptions = field(default_factory=ClusterOptions)
+    expected: Expectations = field(default_factory=Expectations)
+    services: tuple[Service, ...] = (Service(),)
+    feeds: tuple[Feed, ...] = ()
+    setup: ShellCommand | None = None
+    duration_us: int | None = None
+    until_caught_up: bool = False
+    timeout_us: int = 600_000_000
+    store: Path = Path("store")
+    keeps_records: bool = True
+    file: Path | None = None
+
+    @property
+    def instances(self) -> list[Service]:
+        """The service of each instance. Instances are numbered from 0 across all services."""
+        return [service for service in self.services for _ in range(service.instances)]
+
+    @property
+    def fed(self) -> list[str]:
+        """The topics of the feeds."""
+        return list(dict.fromkeys(feed.topic for feed in self.feeds))
+
+    @property
+    def runs_until_stopped(self) -> bool:
+        """Whether an early exit with input left is not on purpose."""
+        return self.duration_us is not None or bool(self.feeds)
+
+    def numbers_of(self, service: str) -> list[int]:
+        """Return the instances of the service with this name."""
+        return [number for number, one in enumerate(self.instances) if one.name == service]
+
+    def aim_at(self, service: Service) -> Aim:
+        """Return the work of a service, as far as the description shows it."""
+        is_alone = len(self.services) == 1
+        pipelines = self.expected.pipelines if is_alone else service.pipelines
+        aim = Aim("" if is_alone else service.name, service.name)
+        if not pipelines:
+            return aim._replace(input=self.fed[0]) if is_alone and self.fed else aim
+        inputs, outputs = pipelines[0]
+        inputs = tuple(topic for topic in inputs if topic in self.fed)[:1] or inputs
+        return aim._replace(
+            input=inputs[0] if len(inputs) == 1 else None, output=None if outputs[1:] else "".join(outputs)
+        )
+
+    def instances_of(self, aim: Aim) -> Sequence[int]:
+        """Return the instances whose requests count for a scenario."""
+        return aim.instances or self.numbers_of(aim.service) or range(len(self.instances))
+
+    def with_instances(self, least: int, service: str = "") -> Self:
+        """Return it with at least so many instances of a service; by default, of the first."""
+        name = service or self.services[0].name
+        scaled = [
+            replace(one, instances=max(least, one.instances)) if one.name == name else one for one in self.services
+        ]
+        return replace(self, services=tuple(scaled))
+
+    def command_lines(self) -> list[object]:
+        """Return all commands of the user. They may hold passwords, so `repr` leaves out those for the shell."""
+        commands: list[object] = [self.setup, self.expected.verify, self.expected.input_ids, self.expected.output_ids]
+        for service in self.services:
+            commands += [service.command.words, service.ready, service.after_ready, *service.command.controls]
+        return [one.text if isinstance(one, ShellCommand) else one for one in commands]

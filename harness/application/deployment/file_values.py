@@ -1,0 +1,145 @@
+"""Reads a TOML file, and converts its values. A number or a Boolean may be quoted. All functions raise InputError."""
+
+import re
+import shlex
+import tomllib
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from fencepost.histories.durations import read_duration
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.text import decoded
+
+MOST_BYTES = 1 << 20
+#: Converts a value of the file. Its error does not repeat the value, which may be secret.
+Convert = Callable[[object], Any]
+#: What other tools call our keys.
+_OTHER_WORDS = {
+    **dict.fromkeys(("cmd", "run", "entrypoint"), ("command",)),
+    **dict.fromkeys(("healthcheck", "readiness"), ("ready",)),
+    **dict.fromkeys(("on-ready", "post-start"), ("after-ready",)),
+    "replicas": ("instances",),
+    "unpause": ("resume",),
+    "template": ("value",),
+}
+#: A line without these is one program with its arguments.
+_FOR_THE_SHELL = re.compile(r"[$`;&|<>()*?\[~#\n]|^\s*(?:\w+=|exec |\. )")
+
+
+def read_toml(path: Path) -> dict[str, Any]:
+    """Return the content of a file in UTF-8 or UTF-16, with any line ends."""
+    try:
+        with path.open("rb") as file:
+            content = file.read(MOST_BYTES + 1)
+        if len(content) > MOST_BYTES:
+            raise InputError(f"it is larger than {MOST_BYTES >> 20} MiB; give the file that describes the services")
+        return tomllib.loads(re.sub(r"\r\n?", "\n", decoded(content)))
+    except OSError as error:
+        raise InputError(f"it cannot be read: {error.strerror}") from None
+    except UnicodeDecodeError:
+        raise InputError("it is not text in UTF-8; save it in that encoding") from None
+    except (RecursionError, ValueError) as error:
+        raise InputError(f"it is not valid TOML: {error!s:.150}; check the quotes and brackets there") from None
+
+
+@contextmanager
+def inside(place: object) -> Iterator[None]:
+    """Put a file or a key before the message of an InputError."""
+    try:
+        yield
+    except InputError as error:
+        raise InputError(f"{place}: {error}") from None
+
+
+def read_keys(given: object, known: Mapping[str, Convert], outer: Collection[str] = ()) -> dict[str, Any]:
+    """Return the converted values of a table. outer: the keys that belong at the top of the file."""
+    values: dict[str, Any] = {}
+    for written, value in table(given).items():
+        key = written.replace("_", "-")
+        if key not in known and key in outer:
+            raise InputError(f"{key} is not a key of this table; put it at the top of the file, before any table")
+        if key not in known:
+            hint = did_you_mean(
+                key, known, listed_by="" if outer else "fencepost exec --help", other_words=_OTHER_WORDS
+            )
+            raise InputError(f"there is no key {written!r:.60}; {hint}")
+        if key in values:
+            raise InputError(f"{key} is given twice; remove one")
+        with inside(key):
+            values[key] = known[key](value)
+    return values
+
+
+def table(value: object) -> dict[str, object]:
+    if not isinstance(value, dict):
+        raise InputError("it must be a table with a name, such as [service.billing] or [feed.orders]")
+    return value
+
+
+def text(value: object) -> str:
+    if not isinstance(value, str | int | float):
+        raise InputError("it must be one text in quotes")
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def word(value: object) -> str:
+    """Return a text that can be an argument of a program, or the value of a variable."""
+    if "\0" in text(value):
+        raise InputError("it has a null character; remove that")
+    return text(value)
+
+
+def words(value: object) -> list[str]:
+    return list(map(word, value)) if isinstance(value, list) else [word(value)]
+
+
+def number(value: object) -> int:
+    if not (found := re.fullmatch(r"\s*\+?([0-9]{1,18})(?:\.0*)?\s*", str(value))):
+        raise InputError("it must be a whole number, such as 2")
+    return int(found[1])
+
+
+def flag(value: object) -> bool:
+    if (written := str(value).strip().lower()) not in ("true", "false"):
+        raise InputError("it must be true or false")
+    return written == "true"
+
+
+def time(value: object) -> str:
+    if not read_duration(text(value)):
+        raise InputError('it must be a time above 0, such as "30s"')
+    return text(value)
+
+
+def pairs(value: object) -> dict[str, str]:
+    """Read a table, or texts `NAME=VALUE`. TOML takes a name with dots for nested tables."""
+    if not isinstance(value, dict):
+        if not all("=" in one for one in words(value)):
+            raise InputError('it must be a table, or a list such as ["NAME=VALUE"]')
+        return dict(one.split("=", 1) for one in words(value))
+    found: dict[str, str] = {}
+    for name, one in value.items():
+        if isinstance(one, dict):
+            found |= {f"{name}.{rest}": inner for rest, inner in pairs(one).items()}
+        else:
+            found[word(name)] = word(one)
+    return found
+
+
+def command(value: object) -> list[str] | str:
+    """Return a program with its arguments, or a line if it needs the shell."""
+    if not "".join(words(value)[:1]).strip():
+        raise InputError("the command is empty")
+    if isinstance(value, list):
+        return words(value)
+    try:
+        return word(value) if _FOR_THE_SHELL.search(word(value).strip()) else shlex.split(word(value))
+    except ValueError:
+        raise InputError("a quotation mark of the command is not closed") from None
+
+
+def shell_line(value: object) -> str:
+    return shlex.join(words(value)) if isinstance(value, list) else word(value)

@@ -1,0 +1,102 @@
+"""How the instances of one program are started and stopped."""
+
+import contextlib
+import os
+import re
+import shutil
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from fencepost.harness.application.processes.output_tail import STDOUT, Guard, secrets_of
+from fencepost.harness.runtime.shell import ShellCommand
+
+#: The default of terminationGracePeriodSeconds in Kubernetes.
+GRACE_US = 30_000_000
+RUN_DIR = "FENCEPOST_RUN_DIR"
+#: Each placeholder, and the variable that has its value.
+_PLACEHOLDERS = {
+    "bootstrap": "KAFKA_BOOTSTRAP_SERVERS",
+    "instance": "FENCEPOST_INSTANCE",
+    "service": "FENCEPOST_SERVICE",
+    "run_dir": RUN_DIR,
+}
+#: With this trap, a shell that gets SIGTERM waits for its program, which can then end cleanly.
+_PATIENT_SHELL = "trap exit TERM; "
+_SHELL_OPERATOR = re.compile(r"[;&|\n]")
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class Environment:
+    """The variables that the user sets for a service. Their values may have placeholders, and may be secret."""
+
+    pairs: tuple[tuple[str, str], ...] = ()
+
+    def __repr__(self) -> str:
+        return repr({name: "***" if secrets_of(name, value) else value for name, value in self.pairs})
+
+    @property
+    def secrets(self) -> list[str]:
+        """The texts that must not be shown or stored."""
+        return [secret for name, value in self.pairs for secret in secrets_of(name, value)]
+
+
+class Controls(NamedTuple):
+    """The commands that reach a program which signals do not, such as one in a container."""
+
+    kill: ShellCommand | None = None
+    pause: ShellCommand | None = None
+    resume: ShellCommand | None = None
+
+
+class Command(NamedTuple):
+    """A program to supervise.
+
+    words: the program and its arguments, or a line for the shell.
+    output: the file descriptor that gets its standard output; None shows neither output.
+    restarts: how often an instance that fails is started again.
+    guard: is entered for each write to the terminal.
+    variables: more of the environment, by instance.
+    listener: gets an instance's number and whole lines of its standard output, in place of `output`.
+    on_exit: gets its number and exit code after these lines, if no fault has ended the process.
+    service: its name, if it has one.
+    directory: where it runs; None for our own.
+    grace_us: the time between SIGTERM and SIGKILL.
+    """
+
+    words: Sequence[str] | ShellCommand
+    output: int | None = STDOUT
+    restarts: int = 0
+    guard: Guard = contextlib.nullcontext
+    variables: Sequence[Mapping[str, str]] = ()
+    listener: Callable[[int, list[bytes]], None] | None = None
+    on_exit: Callable[[int, int], None] | None = None
+    service: str = ""
+    directory: str | None = None
+    environment: Environment = Environment()
+    grace_us: int = GRACE_US
+    controls: Controls = Controls()
+
+    def words_with(self, values: Mapping[str, str]) -> list[str]:
+        """Return the arguments for `subprocess`. values: those of the placeholders."""
+        if not isinstance(self.words, ShellCommand):
+            return [filled(word, values) for word in self.words]
+        *shell, script = self.words.words(values)
+        is_one_program = not _SHELL_OPERATOR.search(script) and self.find(script.split()[0])
+        return [*shell, ("exec " if is_one_program else _PATIENT_SHELL) + script]
+
+    def find(self, program: str) -> str | None:
+        """Return the path of an executable program, as the command would find it."""
+        if os.sep in program:
+            return shutil.which(os.path.join(self.directory or "", program))
+        return shutil.which(program, path=dict(self.environment.pairs).get("PATH"))
+
+
+def placeholders_in(variables: Mapping[str, str]) -> dict[str, str]:
+    """Return the values of the placeholders, from the variables that Fencepost gives an instance."""
+    return {name: variables[variable] for name, variable in _PLACEHOLDERS.items() if variable in variables}
+
+
+def filled(text: str, values: Mapping[str, str]) -> str:
+    """Return the text with these placeholders replaced. Other braces stay, and a value is not searched again."""
+    return re.sub(r"\{(\w+)\}", lambda found: values.get(found[1], found[0]), text)

@@ -1,0 +1,65 @@
+"""Lets a Python program say where it waits. Python imports this module before it runs the program.
+
+On SIGURG, which is otherwise ignored, it writes the stacks of its threads and tasks to stderr in the format of
+`faulthandler`. The program may have any Python 3.6 or newer, so annotations are quoted.
+"""
+
+import faulthandler
+import gc
+import importlib.util
+import os
+import signal
+import sys
+import traceback
+from typing import Any
+
+_STDERR = 2
+
+
+def task_stacks() -> str:
+    """Return the stacks of the tasks that wait, and of those that an exception has ended."""
+    asyncio, text = sys.modules.get("asyncio"), ""
+    if asyncio is None:
+        return text
+    for task in [one for one in gc.get_objects() if issubclass(type(one), asyncio.Task)]:
+        error = task._exception  # `exception()` would keep asyncio from logging it
+        if error is not None:
+            title = " ".join(f"Dead task {type(error).__name__}: {error}".split()).rstrip(":")
+            text += _stack(title, list(traceback.walk_tb(error.__traceback__))[::-1])
+        elif not task.done():
+            text += _stack("Task", _awaited(task._coro))
+    return text
+
+
+def thread_stacks() -> str:
+    """Return the stacks of the threads."""
+    return "".join(_stack("Thread", list(traceback.walk_stack(frame))) for frame in sys._current_frames().values())
+
+
+def _awaited(coroutine: Any) -> "list[tuple[Any, int]]":
+    frames = []
+    while getattr(coroutine, "cr_frame", None) is not None:
+        frames.append((coroutine.cr_frame, coroutine.cr_frame.f_lineno))
+        coroutine = coroutine.cr_await
+    return frames[::-1]
+
+
+def _stack(title: str, frames: "list[tuple[Any, int]]") -> str:
+    lines = [f'  File "{frame.f_code.co_filename}", line {line} in {frame.f_code.co_name}\n' for frame, line in frames]
+    return f"{title} (most recent call first):\n{''.join(lines)}"
+
+
+def _install() -> None:
+    here = os.path.dirname(__file__)
+    sys.path[:] = [folder for folder in sys.path if folder != here]
+    signal.signal(signal.SIGURG, lambda *_: os.write(_STDERR, task_stacks().encode(errors="replace")))
+    # This part also works while the main thread is in native code.
+    faulthandler.register(signal.SIGURG, _STDERR, chain=True)
+    this = sys.modules.pop(__name__)
+    if importlib.util.find_spec(__name__) is not None:  # the one that this module hides
+        importlib.import_module(__name__)
+    sys.modules.setdefault(__name__, this)
+
+
+if __name__ == "sitecustomize":
+    _install()

@@ -1,0 +1,46 @@
+"""Asks the processes of a stalled instance for their stacks, each in the way of its runtime."""
+
+import contextlib
+import os
+import signal
+import time
+from collections.abc import Mapping
+from pathlib import Path
+
+from fencepost.harness.application.processes.output_tail import OutputTail
+from fencepost.harness.application.processes.socket_holders import PROC, members
+
+#: The module through which Python answers.
+PROBE = Path(__file__).with_name("probe") / "sitecustomize.py"
+#: A dump is complete after this silence. A program that gives none is waited for as long as `_LOOKS` of them.
+_SILENCE_S, _LOOKS = 0.5, 8
+#: The name of the ELF note with Go's build id, which is at the start of the program.
+_GO_NOTE, _NOTES_BYTES = b"\x04\0\0\0Go\0\0", 1 << 16
+
+
+def with_probe(variables: Mapping[str, str]) -> dict[str, str]:
+    """Return these further environment variables with one that makes Python load the probe."""
+    path = variables.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
+    return {**variables, "PYTHONPATH": os.pathsep.join(filter(None, (str(PROBE.parent), path)))}
+
+
+def dump_stacks(group: int, tail: OutputTail) -> str:
+    """Return what the processes of a group print when they are asked. A Go program exits with that."""
+    with tail.diverted() as dump, contextlib.suppress(OSError):
+        os.killpg(group, signal.SIGURG)
+        if PROC.exists():
+            for pid in filter(_dumps_on_quit, members(group)):
+                os.kill(pid, signal.SIGQUIT)
+        for _ in range(_LOOKS):
+            size = len(dump)
+            time.sleep(_SILENCE_S)
+            if len(dump) == size > 0:
+                break
+    return dump.decode(errors="replace")
+
+
+def _dumps_on_quit(pid: int) -> bool:
+    """Whether it is a JVM or a Go program. SIGQUIT would end any other without a word. `go run` ignores it."""
+    with contextlib.suppress(OSError), (PROC / f"{pid}/exe").open("rb") as program:
+        return _GO_NOTE in program.read(_NOTES_BYTES) or b"/libjvm.so" in (PROC / f"{pid}/maps").read_bytes()
+    return False

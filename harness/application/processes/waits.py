@@ -1,0 +1,104 @@
+"""Turns the stack dumps of Python, the JVM and Go into one line for each place where the program waits."""
+
+import os
+import re
+from collections.abc import Iterator
+from enum import IntEnum
+from pathlib import Path
+from typing import NamedTuple
+
+from fencepost.harness.application.processes.output_tail import last_lines
+
+#: The most lines for an instance, and the most frames of the user's code in a line.
+_MOST_LINES, _MOST_FRAMES = 12, 3
+_CLIENT = re.compile(r"kafka|sarama|franz", re.IGNORECASE)
+_HARNESS = str(Path(__file__).resolve().parents[2])
+
+_PYTHON_STACK = re.compile(
+    r"^(?:Dead task (.*)|(Task)|(?:Current t|T)hread.*) \(most recent call first\):\n((?:  File .*\n)+)", re.MULTILINE
+)
+_PYTHON_FRAME = re.compile(r'File "(.*)", line (\d+) in (.*)')
+_PYTHON_LIBRARY = re.compile(r"/(?:site|dist)-packages/|/lib(?:64)?/python\d|^<frozen ")
+_JVM_STACK = re.compile(r'^"(.*)" .*\n +java.lang.Thread.State.*\n((?:\t.*\n)+)', re.MULTILINE)
+_JVM_FRAME = re.compile(r"\tat ([^(\n]+)\((?:.*/)?(.*)\)")
+_JVM_LIBRARY = re.compile(
+    r"(?:javax?|jdk|sun|com\.sun|kotlinx?|scala|akka|reactor|org\.(?:apache|springframework|eclipse|rocksdb)"
+    r"|io\.(?:netty|vertx|micronaut|quarkus|smallrye))\."
+)
+_GO_STACK = re.compile(r"^goroutine \d+ .*\]:\n((?:.*\)\n\t.*\n)+)", re.MULTILINE)
+_GO_FRAME = re.compile(r"^(.*)\(.*\)\n\t(.*):(\d+)", re.MULTILINE)
+
+
+class _Rank(IntEnum):
+    """The order of the lines. A thread that runs tasks says less than they do."""
+
+    DEAD_TASK = 0
+    TASK = 1
+    THREAD = 2
+    CLIENT = 3
+
+
+class _Frame(NamedTuple):
+    """One call. is_own: it is the user's code. is_client: it is a Kafka client's."""
+
+    function: str
+    place: str
+    is_own: bool
+    is_client: bool
+
+
+class _Stack(NamedTuple):
+    """A task or a thread. statement: such as "a task waits". frames: the innermost first."""
+
+    rank: _Rank
+    statement: str
+    frames: list[_Frame]
+
+
+def waits_in(dump: str) -> list[str]:
+    """Return the dead tasks, then the waits in the user's code, then those in its Kafka client."""
+    lines = set[tuple[_Rank, str]]()
+    for rank, statement, frames in (*_python_stacks(dump), *_jvm_stacks(dump), *_go_stacks(dump)):
+        own = [frame for frame in frames if frame.is_own]
+        if shown := (own or [frame for frame in frames if frame.is_client])[:_MOST_FRAMES]:
+            place = frames.index(shown[0])
+            call = f" for {frames[place - 1].function}" if place and rank != _Rank.DEAD_TASK else ""
+            callers = ", from ".join(f"{frame.place} in {frame.function}" for frame in shown)
+            lines.add((rank if own else _Rank.CLIENT, f"{statement}{call} at {callers}"))
+    return [shown for _, line in sorted(lines)[:_MOST_LINES] for shown in last_lines(line)]
+
+
+def _python_stacks(dump: str) -> Iterator[_Stack]:
+    for error, task, text in _PYTHON_STACK.findall(dump):
+        frames = []
+        for path, line, function in _PYTHON_FRAME.findall(text):
+            is_own = not (_PYTHON_LIBRARY.search(path) or os.path.realpath(path).startswith(_HARNESS))
+            is_client = _CLIENT.search(path.partition("-packages/")[2]) is not None
+            frames.append(_Frame(function, f"{os.path.basename(path)}:{line}", is_own, is_client))
+        if error:
+            yield _Stack(_Rank.DEAD_TASK, f"a task died of {''.join(last_lines(error)):.120}", frames)
+        elif task:
+            yield _Stack(_Rank.TASK, "a task waits", frames)
+        else:
+            yield _Stack(_Rank.THREAD, "a thread waits", frames)
+
+
+def _jvm_stacks(dump: str) -> Iterator[_Stack]:
+    for name, text in _JVM_STACK.findall(dump):
+        frames = [
+            _Frame(".".join(method.split(".")[-2:]), place, not _JVM_LIBRARY.match(method), "kafka" in method)
+            for method, place in _JVM_FRAME.findall(text)
+        ]
+        yield _Stack(_Rank.THREAD, f"thread {name.rpartition('.')[2]:.60} waits", frames)
+
+
+def _go_stacks(dump: str) -> Iterator[_Stack]:
+    for text in _GO_STACK.findall(dump):
+        calls, frames = _GO_FRAME.findall(text), []
+        # Each stack ends in the runtime, which shows where the standard library is.
+        standard = calls[-1][1].rpartition("runtime/")[0] or "runtime/"
+        for function, path, line in calls:
+            is_module = "@v" in path or "/vendor/" in path
+            is_own, is_client = not (is_module or path.startswith(standard)), is_module and bool(_CLIENT.search(path))
+            frames.append(_Frame(function.rpartition("/")[2], f"{os.path.basename(path)}:{line}", is_own, is_client))
+        yield _Stack(_Rank.THREAD, "a goroutine waits", frames)

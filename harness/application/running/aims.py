@@ -1,0 +1,105 @@
+"""Aims each scenario at the work of each service and group. Otherwise it would hit only whoever comes first."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from fencepost.harness.application.deployment.description import Deployment, Service
+from fencepost.harness.application.deployment.scenarios import GROUPS, PRODUCING, SCENARIOS, Aim, Schedule
+from fencepost.harness.application.results.profile import Profile, WorkingGroup
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import did_you_mean
+from fencepost.nemesis.core.events import APPLICATION
+
+
+class Aimed(NamedTuple):
+    """A schedule with its aim. lack: why it cannot happen to that work, or None."""
+
+    schedule: Schedule
+    lack: str | None = None
+
+
+def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -> list[Aimed]:
+    """Return the schedule once for each aim. Raises InputError if the user's label names none.
+
+    profile: that of a run without faults, if there was one.
+    """
+    if schedule.name not in SCENARIOS:
+        return [Aimed(schedule)]
+    if profile is None:
+        return [Aimed(schedule._replace(aim=deployment.aim_at(deployment.services[0])))]
+    aims = [aim for service in deployment.services for aim in _aims_of(service, deployment, profile)]
+    if label := schedule.aim.label:
+        aims = _named(schedule, aims, deployment, profile)
+    found = [Aimed(schedule._replace(aim=aim), _lack(schedule.name, aim, deployment, profile)) for aim in aims]
+    # A scenario that the user has named must happen. Its run shows why it does not.
+    if all(one.lack for one in found) and (label or len(found) == 1 or not schedule.is_optional):
+        return [Aimed(found[0].schedule)]
+    return found
+
+
+def _named(schedule: Schedule, aims: Sequence[Aim], deployment: Deployment, profile: Profile) -> list[Aim]:
+    by_name: dict[str, list[Aim]] = {}
+    for aim in aims:
+        groups = [aim.group] if aim.group else [one.name for one in _groups_of(aim, deployment, profile)]
+        for name in dict.fromkeys(filter(None, (aim.label, aim.service, *groups))):
+            by_name.setdefault(name, []).append(aim)
+    if schedule.aim.label not in by_name:
+        hint = did_you_mean(schedule.aim.label, by_name) if by_name else "leave the name out"
+        raise InputError(f"--schedule {schedule.title}: no service or working group has that name; {hint}")
+    return by_name[schedule.aim.label]
+
+
+def _groups_of(aim: Aim, deployment: Deployment, profile: Profile) -> list[WorkingGroup]:
+    instances = set(deployment.instances_of(aim))
+    return [group for group in profile.groups if instances.intersection(group.instances)]
+
+
+def _aims_of(service: Service, deployment: Deployment, profile: Profile) -> Iterator[Aim]:
+    whole = deployment.aim_at(service)
+    groups, numbers = _groups_of(whole, deployment, profile), deployment.instances_of(whole)
+    if not groups:
+        yield whole
+    for group in groups:
+        aim = _with_topics(whole, group, deployment, profile)
+        if len(groups) > 1:
+            own = [number for number in numbers if number in group.instances]
+            label = f"{whole.label}/{group.name}" if whole.label else group.name
+            aim = aim._replace(label=label, group=group.name, instances=own if len(own) < len(numbers) else ())
+        yield aim
+
+
+def _with_topics(aim: Aim, group: WorkingGroup, deployment: Deployment, profile: Profile) -> Aim:
+    """Return the aim with the group's input, and with the busiest output of that input's pipeline."""
+
+    def writes(topic: str) -> int:
+        return profile.times_of(f"{APPLICATION}producing:{topic}", group.instances)
+
+    own = deployment.instances[deployment.instances_of(aim)[0]].pipelines
+    for inputs, outputs in (*own, *deployment.expected.pipelines):
+        read = [topic for topic in inputs if topic in group.topics]
+        if read and (not outputs or any(map(writes, outputs))):
+            return aim._replace(input=read[0], output=max(outputs, key=writes, default=""))
+    topic = min(group.topics, key=lambda one: (one not in deployment.fed, writes(one)))
+    others = [one for one in profile.groups if one != group and set(one.instances) & set(group.instances)]
+    # Beside another group, a write may be that group's, and only a commit is surely its own.
+    return aim._replace(input=topic, output="" if others else aim.output if writes(aim.output or "") else None)
+
+
+def _lack(name: str, aim: Aim, deployment: Deployment, profile: Profile) -> str | None:
+    scenario, instances = SCENARIOS[name], deployment.instances_of(aim)
+    if scenario.requires is GROUPS and not profile.times_of(f"{APPLICATION}assigned", instances):
+        return GROUPS.lack
+    if not profile.times_of(scenario.point(aim), instances):
+        return scenario.requires.lack if scenario.requires else "it neither reads nor writes"
+    if (
+        scenario.requires is PRODUCING
+        and aim.group
+        and aim.output == ""
+        and any(one.outputs for one in deployment.expected.pipelines)
+    ):
+        return "no pipeline names its output"
+    if 0 < len(aim.instances) < scenario.instances:
+        return "only one instance does its work"
+    if scenario.deletes_input and profile.times_of(f"{APPLICATION}producing:{aim.input}"):
+        return "its input is the application's own output"
+    return None

@@ -1,0 +1,44 @@
+"""Turns the arguments of the markers `live_cluster` and `virtual_cluster` into a deployment."""
+
+import inspect
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.config_file import ConfigFile, read_config
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.property.context import context
+from fencepost.harness.property.examples import warn_of
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import nearest
+
+_ARGUMENTS = (*inspect.signature(LiveCluster).parameters, "config")
+
+
+def deployment_of(options: Mapping[str, Any]) -> tuple[Deployment, int]:
+    """Return what a marker describes, and its seed. Its arguments override the file of `config`. Raises InputError."""
+    for name in sorted(options.keys() - _ARGUMENTS):
+        hint = next((f"did you mean {one}?" for one in nearest(name, _ARGUMENTS)), "see LiveCluster")
+        raise InputError(f"it has no argument {name}; {hint}")
+    file = None if options.get("config") is None else read_config(_found(options["config"]))
+    arguments = {"store": context.store, **({} if file is None else _arguments_in(file)), **options}
+    return describe(arguments, file, options), arguments.get("seed", 1)
+
+
+def _found(config: object) -> Path:
+    """A relative path counts from the test's folder or one above it, so that it does not matter where pytest runs."""
+    if not isinstance(config, str | Path):
+        raise InputError('config: it must be a path, such as "fencepost.toml"')
+    folders = () if context.item is None else context.item.path.parents
+    return next((folder / config for folder in folders if (folder / config).is_file()), Path(config).absolute())
+
+
+def _arguments_in(file: ConfigFile) -> dict[str, Any]:
+    brokers = file.settings.get("server-properties", [])
+    if brokers[1:] or file.settings.keys() & {"cluster-file", "env-file"}:
+        raise InputError(f"{file.path}: a fixture reads only one file about the cluster; give it as server-properties")
+    if unused := sorted(file.settings.keys() & {"schedule", "runs", "time-limit"}):
+        warn_of([f"{file.path.name}: {unused[0]} is only for `fencepost exec`; a test has the faults that it injects"])
+    return file.arguments() | {"server_properties": next(iter(brokers), None)}

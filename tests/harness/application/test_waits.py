@@ -1,0 +1,56 @@
+"""A stalled program says where it waits, whatever its runtime."""
+
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+
+PYTHON = """import threading
+def ship():
+    open("up", "w").close(); threading.Event().wait()
+ship()
+"""
+JAVA = """public class App { public static void main(String[] arguments) throws Exception {
+  new java.io.File("up").createNewFile(); new java.util.concurrent.CountDownLatch(1).await();
+} }
+"""
+GO = """package main
+import ("os"; "time")
+func main() { os.Create("up"); time.Sleep(time.Hour) }
+"""
+
+
+@pytest.mark.parametrize(
+    ("file", "source", "build", "command", "place"),
+    [
+        ("app.py", PYTHON, ["true"], [sys.executable, "app.py"], "app.py:3 in ship, from app.py:4 in <module>"),
+        pytest.param(
+            "App.java", JAVA, ["javac"], "java App; true", "App.java:2 in App.main", marks=pytest.mark.conformance
+        ),
+        pytest.param("app.go", GO, ["go", "build"], "./app", "app.go:3 in main.main", marks=pytest.mark.conformance),
+    ],
+    ids=["python", "jvm", "go"],
+)
+def test_the_place_is_shown(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str, source: str, build: list[str], command: str, place: str
+) -> None:
+    if shutil.which(build[0]) is None or sys.platform != "linux":
+        pytest.skip(f"it needs Linux and {build[0]}")
+    monkeypatch.chdir(tmp_path)
+    Path(file).write_text(source)
+    subprocess.run([*build, file], check=True)
+    with LiveCluster(brokers=1, controllers=1) as cluster:
+        cluster.start(command)
+        deadline_s = time.monotonic() + 120
+        while not Path("up").exists() and time.monotonic() < deadline_s:
+            time.sleep(0.05)
+        with pytest.raises(AssertionError, match="stack "):
+            cluster.wait_until_caught_up(timeout=0.1)
+    about = cluster.result().data["application"]
+    assert [line.partition(" at ")[2] for line in about["waits"]] == [place]
+    assert about["failures"] == []
