@@ -1,7 +1,8 @@
 """Collect the facts that the rows rest on. A fact that no reader has shown has no source."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from fencepost.harness.cluster_files.addresses import addressed_sites
 from fencepost.harness.cluster_files.description import AUTO_CREATE, Description, Platform, roles_of
@@ -17,7 +18,7 @@ from fencepost.harness.cluster_files.facts import (
     shown,
     without_source,
 )
-from fencepost.harness.cluster_files.machines import Disk, Machine, machine_facts, shared_machines
+from fencepost.harness.cluster_files.machines import Disk, Machine, Site, machine_facts, shared_machines
 from fencepost.harness.cluster_files.positions import position_of
 from fencepost.harness.cluster_files.topics import INTERNAL_TOPICS
 from fencepost.harness.simulation.spec import RunSpec
@@ -56,19 +57,24 @@ class Deployment:
         return any(fact.holds is False for fact in self.failing(name))
 
 
-def deployment_of(description: Description, spec: RunSpec, vouched: Collection[FactName] = ()) -> Deployment:
-    """Check the facts of a cluster. One that only options describe has none. vouched: the names of --assume."""
+def deployment_of(
+    description: Description, spec: RunSpec, vouched: Collection[FactName] = (), typed: Sequence[Property] = ()
+) -> Deployment:
+    """Check the facts of a cluster. One that only options describe has none.
+
+    vouched: the names of --assume. typed: the settings of --broker-property.
+    """
     if not description.nodes:
         return Deployment()
     on_zookeeper, sites = spec.mode != "kraft", description.sites
     if description.platform in _PLAIN:
         sites = addressed_sites(description, spec.shape, on_zookeeper)
-    found = [*description.facts, *machine_facts(sites, _usual_machines(description)), *_of_topics(description)]
-    if description.has_zookeeper_file:
-        found += file_facts(description.zookeeper_properties, spec.shape.zookeepers)
-    elif description.platform in _PLAIN:
-        found.append(assumed(FactName.ENSEMBLE, "the servers of zookeeper.connect form one ensemble"))
-        found.append(assumed(FactName.ZOOKEEPER_STORAGE, "ZooKeeper's folders are on a lasting disk"))
+    found = [
+        *description.facts,
+        *machine_facts(sites, partial(_usual_machines, description)),
+        *_of_quorum(description, spec),
+        *_of_topics(description, typed),
+    ]
     if FactName.MACHINES in vouched and not any(site.disk is Disk.SHARED for site in sites):
         vouched = {*vouched, FactName.DISKS}
     facts: list[Fact] = []
@@ -101,18 +107,44 @@ def _qualified(fact: Fact, platform: Platform) -> Fact:
     return replace(fact, source=Source.CLUSTER) if (platform, fact.source) == (Platform.RUNNING, Source.FILE) else fact
 
 
-def _usual_machines(description: Description) -> Fact | None:
+def _of_quorum(description: Description, spec: RunSpec) -> list[Fact]:
+    """The facts of controllers or ZooKeeper servers that no container or chart describes."""
+    facts = [fact for file in description.zookeeper_files for fact in file_facts(file, spec.shape.zookeepers)]
+    if description.sites and not any(site.is_voter for site in description.sites):
+        whose, names = "the controllers", [FactName.STORAGE]
+        if spec.mode != "kraft":
+            whose, names = "the ZooKeeper servers", [] if facts else list(_OF_ZOOKEEPER)
+        finding = f"the files do not show how {whose} are deployed"
+        return [*facts, *(without_source(name, finding, "", "give theirs too") for name in (*names, FactName.MACHINES))]
+    if facts or description.platform not in _PLAIN:
+        return facts
+    if path := description.unread_zookeeper_file:
+        finding, remedy = "ZooKeeper's file in the folder may be an unused example", "give it with --cluster-file"
+        return [without_source(name, finding, path, remedy) for name in _OF_ZOOKEEPER]
+    return [
+        assumed(FactName.ENSEMBLE, "the servers of zookeeper.connect form one ensemble"),
+        assumed(FactName.ZOOKEEPER_STORAGE, "ZooKeeper's folders are on a lasting disk"),
+    ]
+
+
+def _usual_machines(description: Description, site: Site) -> Fact | None:
+    """Rack awareness says nothing of nodes that are no brokers, or that must stay in one zone."""
+    is_in_one_zone = any(label.endswith("/zone") and len(values) == 1 for label, values in site.allowed.items())
     if description.platform in _PLAIN:
         return assumed(FactName.MACHINES, "each node has its own machine")
-    if description.has_assumed_racks:
-        return assumed(FactName.MACHINES, "with rack awareness, the nodes are spread evenly over zones")
+    if description.has_assumed_racks and site.is_broker and not is_in_one_zone:
+        return assumed(FactName.MACHINES, "with rack awareness, the brokers are spread evenly over zones")
     return None
 
 
-def _of_topics(description: Description) -> list[Fact]:
+def _of_topics(description: Description, typed: Sequence[Property]) -> list[Fact]:
     facts = []
     if description.platform is not Platform.UNKNOWN:
-        facts += [_of_creation(own, description.platform) for _, own in description.nodes if "broker" in roles_of(own)]
+        facts += [
+            _of_creation([*own, *typed], description.platform)
+            for _, own in description.nodes
+            if "broker" in roles_of(own)
+        ]
     for topic in description.topics:
         if targets := [len(one.target) for one in topic.placement if one.target]:
             finding = f"a running reassignment leaves {NODES} with {count(min(targets), 'replica')}"

@@ -231,7 +231,7 @@ def _read_brokers(options: dict[str, Any], description: Description, mode: str) 
 def _read_ensemble(path: Path | None, description: Description, mode: str) -> GivenZooKeeper:
     if path is not None:
         description.zookeeper_properties = properties_of(path, Form.ZOOKEEPER)
-        description.has_zookeeper_file = True
+        description.zookeeper_files.append(description.zookeeper_properties)
         return read_zookeeper_properties(description.zookeeper_properties, str(path))
     given = description.zookeeper_properties
     return read_zookeeper_properties(given, given[0].origin) if given and mode == "zk" else GivenZooKeeper()

@@ -5,7 +5,8 @@ Several files can describe one cluster:
 - Only one form may describe the nodes.
 - An environment file overrides `server.properties`, or supplies Compose's variables.
 - Output of `kafka-topics` and `kafka-configs` adds topics, and overrides the files.
-- A folder means its `*.properties` if one is a broker's, otherwise all supported files.
+- A folder means its `*.properties` if one is a broker's, otherwise all supported files. ZooKeeper's own file counts
+  only if you name it.
 """
 
 from collections.abc import Iterable, Sequence
@@ -97,7 +98,11 @@ def read_cluster_files(paths: Iterable[Path]) -> Description:
         if not description.nodes:
             raise file.refusal("it with --zookeeper-properties, or together with the brokers' files")
         description.zookeeper_properties = file.properties
-        description.has_zookeeper_file = True
+        description.zookeeper_files.append(file.properties)
+    # Kafka ships an example of this file, so one that only lies in a folder may not be in use.
+    description.unread_zookeeper_file = next(
+        (str(file.path) for _, own in given for file in own if file.form is Form.ZOOKEEPER), None
+    )
     _add_described(by_form[Form.DESCRIBED], description)
     if description.topics and not description.nodes:
         _add_unknown_brokers(description)

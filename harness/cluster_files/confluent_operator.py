@@ -101,7 +101,6 @@ def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Desc
     description.platform = Platform.KUBERNETES
     _add_site(kafka, settings, description)
     if absent:
-        description.note_absent("the controllers", origin_of(kafka))
         description.notes.append(f"{origin_of(kafka)}: its KRaftController is not here; {absent} nodes are assumed")
     elif is_kraft:
         own = [item for item in defaults if item.name == REPLICATION]

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any
 
-from fencepost.harness.cluster_files.facts import Fact, FactName, Source, merged_facts, without_source
+from fencepost.harness.cluster_files.facts import Fact, FactName, Source, merged_facts
 from fencepost.harness.cluster_files.machines import Site
 from fencepost.harness.cluster_files.slots import Limits, NodeGroup
 from fencepost.harness.cluster_files.topics import Topic
@@ -84,9 +84,10 @@ class Description:
     is_reported: running brokers reported the settings of `nodes`, so they are in effect.
     facts: what the readers found about storage, the ensemble and reassignments.
     sites: where the nodes run, unless only their addresses show it.
+    unread_zookeeper_file: without those, such a file in a given folder.
     groups: where the files configure the nodes; a report of a running cluster has none.
     limits: what the platform prescribes.
-    has_zookeeper_file: `zookeeper_properties` are a server's whole file.
+    zookeeper_files: the properties of each ZooKeeper server whose own file is given.
     unmodelled: settings that the model does not have, and that are not among the properties of `nodes`.
     """
 
@@ -104,7 +105,8 @@ class Description:
     platform: Platform = Platform.UNKNOWN
     facts: list[Fact] = field(default_factory=list)
     sites: list[Site] = field(default_factory=list)
-    has_zookeeper_file: bool = False
+    zookeeper_files: list[list[Property]] = field(default_factory=list)
+    unread_zookeeper_file: str | None = None
     groups: list[NodeGroup] = field(default_factory=list)
     limits: Limits = field(default_factory=Limits)
 
@@ -118,13 +120,6 @@ class Description:
     def is_ephemeral(self) -> bool:
         """Whether there are such nodes."""
         return bool(self.ephemeral)
-
-    def note_absent(self, whose: str, origin: str) -> None:
-        """Record that the manifests of some nodes are not given."""
-        finding = f"the manifests of {whose} are not given"
-        self.facts += [
-            without_source(name, finding, origin, "give them too") for name in (FactName.STORAGE, FactName.MACHINES)
-        ]
 
     def note_managed(self, manager: str, *names: FactName) -> None:
         """Record facts that a chart, an operator or a service takes care of."""

@@ -98,7 +98,7 @@ def shared_machines(sites: Sequence[Site]) -> list[Machine]:
     return [Machine(tuple(own)) for own in tenants.values() if sum(site.count for site in own) > 1]
 
 
-def machine_facts(sites: Sequence[Site], otherwise: Fact | None) -> list[Fact]:
+def machine_facts(sites: Sequence[Site], otherwise: Callable[[Site], Fact | None]) -> list[Fact]:
     """Whether the nodes have separate machines and disks. otherwise: what holds for nodes that no rule separates."""
     crowded = [machine for machine in shared_machines(sites) if machine.brokers > 1 or machine.voters > 1]
     if crowded:
@@ -106,7 +106,8 @@ def machine_facts(sites: Sequence[Site], otherwise: Fact | None) -> list[Fact]:
     facts = []
     for one, other in _rivals(sites):
         unknown = without_source(FactName.MACHINES, f"the nodes of {NODES} may share a machine", one.origin, one.remedy)
-        apart = (_separation(one, other) or otherwise or unknown).about(one.name, other.name)
+        usual = otherwise(one) and otherwise(other)
+        apart = (_separation(one, other) or usual or unknown).about(one.name, other.name)
         facts += [apart, _of_disks(one, other, apart).about(one.name, other.name)]
     if sites and not facts:
         return [

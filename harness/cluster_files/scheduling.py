@@ -5,8 +5,8 @@
 - **Kubernetes** separates pods by a required `podAntiAffinity` that selects them, by `hostPort` or `hostNetwork`, or by
   node selectors that exclude each other. A preferred rule does not count. `nodeName`, a selector for the host name and
   a required `podAffinity` put pods together. Pods that each claim a volume have separate disks.
-- **Spread constraints** with `maxSkew: 1` and `DoNotSchedule`, and rack awareness, separate pods only if there are
-  enough machines or zones. The answer lists that as assumed.
+- **Spread constraints** with `maxSkew: 1` and `DoNotSchedule`, and the rack awareness of brokers, separate pods only if
+  there are enough machines or zones. The answer lists that as assumed.
 - **Charts and operators** pass these rules on. Bitnami's `podAntiAffinityPreset: hard` and Confluent's
   `oneReplicaPerNode` count too. Amazon MSK gives each broker its own machine.
 """

@@ -85,8 +85,6 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     members, other_voters = _members(groups)
     description.nodes = counted_nodes(first.workload["kind"].source, members, connect, other_voters)
     description.sites = [one.service.site_of_node(pods[0]) for one, pods in groups]
-    if other_voters:
-        description.note_absent("the controllers", first.service.origin)
     if not values_of(properties).get("process.roles"):
         read_ensemble(ensemble, properties, description)
     racks = [item for _, pods in groups for pod in pods for item in pod if item.name == RACK and HIDDEN in item.value]

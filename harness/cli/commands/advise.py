@@ -116,6 +116,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.advice.remedies import remedies_of
     from fencepost.harness.advice.stalls import measure_stalls
     from fencepost.harness.cli.commands import advise_output, advise_patch, shrink_output
+    from fencepost.harness.cli.configuration_files import named
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.runs.store import check_store
@@ -130,7 +131,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     assert given is not None
     release = releases.release_of(asked.spec.mode, options["kafka_version"], asked.release)
     spec = releases.with_release_defaults(replace(asked.spec, draws_cluster=False), release)
-    deployment = deployment_of(given.description, spec, _vouched(options))
+    deployment = deployment_of(given.description, spec, _vouched(options), named(options, "broker_property"))
     groups = inputs.subjects_of(
         spec, given.description, asked.weak_partitions, [given.producers, given.consumers], deployment
     )

@@ -5,9 +5,9 @@ from random import Random
 
 import pytest
 from advice_clusters import Advise, written
-from cluster_forms import COMPOSE, STATEFUL_SET, read
+from cluster_forms import COMPOSE, STATEFUL_SET, STRIMZI, read
 from examples_budget import IS_SOAK
-from sound_deployments import DEPLOYMENTS, sound, spoiled, stateful_sets
+from sound_deployments import DEPLOYMENTS, properties, sound, spoiled, stateful_sets
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.advice import simulator
@@ -118,3 +118,25 @@ def test_zookeepers_manifests_may_have_their_own_folder(tmp_path: Path) -> None:
         folder.mkdir()
         written(folder / "all.yaml", text)
     assert read(*folders).spec.shape.zookeepers == 5
+
+
+@pytest.mark.usefixtures("lossless")
+def test_the_brokers_files_do_not_vouch_for_the_quorum(advise_files: Advise) -> None:
+    for text in (
+        STRIMZI,
+        STATEFUL_SET.replace("broker,controller", "broker").replace(
+            "containers:", "hostNetwork: true\n      containers:"
+        ),
+    ):
+        code, printed, _ = advise_files("power", *options_for(Path(), [text]), "--assume", "lasting-storage")
+        assert (code, "--assume separate-machines" in " ".join(printed.split())) == (2, True)
+
+
+@pytest.mark.usefixtures("lossless")
+def test_no_file_of_zookeeper_is_passed_over(advise_files: Advise) -> None:
+    broker, _, _, good = sound(properties(Random(0)))
+    bad = good.replace("/srv", "/tmp")
+    assert [advise_files("full-restart", *options_for(Path(), [broker, one, good]))[0] for one in (good, bad)] == [0, 2]
+    written(Path("server.properties"), broker)
+    written(Path("zookeeper.properties"), bad)
+    assert advise_files("full-restart", "--cluster-file", ".")[0] == 2
