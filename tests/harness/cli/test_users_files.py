@@ -17,6 +17,7 @@ INPUTS = {
     "history",
     "store",
     "--schedule",
+    "--config",
     "--cluster-file",
     "--server-properties",
     "--env-file",
