@@ -8,7 +8,8 @@ from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.harness.runs.run import RunResult
-from fencepost.harness.terminal.screen import ALWAYS, USEFUL, Screen
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.plurals import count
 
 HELD, VIOLATED, NOT_CHECKED, NOT_APPLICABLE = "held", "violated", "not-checked", "not-applicable"
@@ -73,16 +74,16 @@ class Table:
         """Add the library, a line for each role, and why some guarantees do not apply. With --verbose, add all."""
         has_failed = any(row.violated for row in self.rows)
         if self._library is not None:
-            screen.listed("library", [f"{self._library['name']} {self._library['version']}"], USEFUL + 0.95)
+            screen.listed("library", [f"{self._library['name']} {self._library['version']}"], Rank.OTHER_OUTCOMES)
         titles, rules = (max(len(getattr(row, name)) for row in self.rows) for name in ("guarantee", "rule"))
         for role, group in groupby(self.rows, lambda row: row.role):
             rows = list(group)
-            screen.listed(role, [_role_words(rows)], USEFUL + 0.95 if has_failed else ALWAYS)
+            screen.listed(role, [_role_words(rows)], Rank.OTHER_OUTCOMES if has_failed else Rank.ALWAYS)
             for row in rows if screen.verbose else ():
                 about = f"    {row.guarantee:<{titles}}  {row.rule:<{rules}}  "
                 screen.heading(about, (row.words, _STYLES[row.result]), hang=6)
         if reasons := dict.fromkeys(row.reason for row in self.rows if row.reason):
-            screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], USEFUL + 0.7)
+            screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], Rank.NOTE)
 
 
 def _role_words(rows: Sequence[Row]) -> str:

@@ -10,7 +10,8 @@ from typing import Any
 
 from fencepost.checkers.core.claims import APPLICATION, Checks, Claim, ClaimKind, Count, Status, checks_by_rule
 from fencepost.checkers.policy import causes
-from fencepost.harness.terminal.screen import VERBOSE, Screen
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.plurals import count
 
 #: Without --verbose, a rule is named if at least this share of its checks was skipped.
@@ -132,13 +133,13 @@ def add_rule_table(screen: Screen, claims: Iterable[Claim]) -> None:
     rules = by_skipped_share(claims)
     width = max((len(rule) for rule, _ in rules), default=0)
     if rules:
-        screen.heading(f"  {'rule':<{width}}  {'checked':>9}  {'skipped':>7}  share", rank=VERBOSE, style="bold")
+        screen.heading(f"  {'rule':<{width}}  {'checked':>9}  {'skipped':>7}  share", rank=Rank.VERBOSE, style="bold")
     for rule, checks in rules:
         share = f"  {share_words(checks):>5}" if checks.skipped else ""
         row = f"  {rule:<{width}}  {checks.compared:>9,}  {checks.skipped.total():>7,}{share}"
-        screen.heading(row, rank=VERBOSE)
+        screen.heading(row, rank=Rank.VERBOSE)
         if checks.skipped:
-            screen.heading(f"    skipped: {reasons_words(checks)}", hang=6, rank=VERBOSE, style="dim")
+            screen.heading(f"    skipped: {reasons_words(checks)}", hang=6, rank=Rank.VERBOSE, style="dim")
 
 
 def by_skipped_share(claims: Iterable[Claim]) -> list[tuple[str, Checks]]:

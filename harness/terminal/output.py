@@ -12,8 +12,9 @@ from fencepost.harness.analysis.coverage import checked_words
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
 from fencepost.harness.terminal import guarantees
+from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.notes import by_reason_words, notes_of
-from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_explanation, add_message, rules
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
@@ -83,48 +84,48 @@ def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nod
         screen.listed("checked", [operations if spec.mode == ENSEMBLE else checked_words(coverage["checked"])])
     faults = f"{count(sum(coverage['faults'].values()), 'fault')} in {duration(spec.duration_us)}"
     nodes = f", {spec.nodes}" if with_nodes else ""
-    screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"], USEFUL + 0.5)
+    screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"], Rank.RUN)
 
 
 def _add_run_details(screen: Screen, result: "RunResult", data: dict[str, Any]) -> None:
     """Add the coverage of a run, its downtime, and the faults that were skipped."""
     coverage = data["coverage"]
-    screen.listed("migration", coverage.get("migrations", ()), IMPORTANT)
+    screen.listed("migration", coverage.get("migrations", ()), Rank.IMPORTANT)
     for label, lines in data.get("figures", {}).items():
-        screen.listed(label, lines, USEFUL)
+        screen.listed(label, lines, Rank.USEFUL)
     add_downtime(screen, data["away"], data["judged"]["times_divided_by"])
-    screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], DETAIL)
+    screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], Rank.DETAIL)
     covered = [f"{count(data['events'], 'event')} in {duration(result.end_us)}"]
     if result.spec.mode != ENSEMBLE:
         covered.append(count(coverage["controller_fail_overs"], "controller failover"))
         covered.append(count(coverage["isr_changes"], "ISR change"))
-    screen.listed("coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])], VERBOSE)
-    screen.listed("fenced", shortened(data["fenced"], "request", screen.verbose), USEFUL + 0.3)
+    screen.listed("coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])], Rank.VERBOSE)
+    screen.listed("fenced", shortened(data["fenced"], "request", screen.verbose), Rank.HINT)
     # They may be the reason for UNKNOWN.
     skipped = shortened([skip_line(skip) for skip in data["skipped"]], "fault", screen.verbose)
-    screen.listed("skipped", skipped, USEFUL + 0.7 if data["verdict"] == "unknown" else VERBOSE)
-    screen.listed("digest", [data["digest"]], VERBOSE)
+    screen.listed("skipped", skipped, Rank.NOTE if data["verdict"] == "unknown" else Rank.VERBOSE)
+    screen.listed("digest", [data["digest"]], Rank.VERBOSE)
 
 
 def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
     """Add the release and the nodes, then the user's settings; with --verbose, the generated ones too."""
     first, *settings = cluster.lines(with_generated=screen.verbose)
-    row = screen.listed("config", [first], USEFUL + 0.4)
-    screen.listed("config", settings, USEFUL, below=row)
+    row = screen.listed("config", [first], Rank.CONFIG)
+    screen.listed("config", settings, Rank.USEFUL, below=row)
 
 
 def add_downtime(screen: Screen, away: dict[str, Any], times_divided_by: int) -> None:
     """Add the longest outage; with --verbose, the figures and the longest outage of every service."""
     lines = outage_lines(away, screen.verbose, times_divided_by)
-    screen.listed("downtime", lines[:1], VERBOSE)
-    screen.listed("downtime", lines[1:], USEFUL + 0.2)
+    screen.listed("downtime", lines[:1], Rank.VERBOSE)
+    screen.listed("downtime", lines[1:], Rank.DOWNTIME)
 
 
 def add_caveats(screen: Screen, verdict: str, label: str, lines: Iterable[str], style: str = "") -> None:
     """Add lines that qualify a verdict. Beside a violation, they are shown only if there is room."""
     if verdict == "invalid":
         for line in lines:
-            screen.listed(label, [line], USEFUL + 0.7 if label in ("note", "warning") else DETAIL, style)
+            screen.listed(label, [line], Rank.NOTE if label in ("note", "warning") else Rank.DETAIL, style)
     else:
         screen.caveats(label, lines, style)
 
@@ -200,11 +201,11 @@ def add_verdict(
     add_guarantees(screen, verdict, claims)
     for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
         is_new = violation["rule"] not in rules(violations[:place])
-        add_message(screen, violation, ALWAYS if not place else USEFUL + 0.8 if is_new else DETAIL)
+        add_message(screen, violation, Rank.ALWAYS if not place else Rank.OTHER_VIOLATION if is_new else Rank.DETAIL)
         if screen.verbose or not place:
             add_explanation(screen, violation)
     if len(violations) > 1 and not screen.verbose:
-        screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], USEFUL)
+        screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], Rank.USEFUL)
     _add_evidence(screen, data)
     add_tolerated(screen, verdict, data["excused"])
     add_unchecked(screen, verdict, claims)
@@ -231,10 +232,10 @@ def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
     gaps = [f"{checker['checker']}: {note}" for checker in undecided for note in checker["notes"]]
     evidence = data.get("evidence") or {"left_out": {}, "gaps": gaps}
     for place, gap in enumerate(evidence["gaps"]):
-        screen.listed("unknown", [gap], IMPORTANT if place or data["violations"] else ALWAYS)
+        screen.listed("unknown", [gap], Rank.IMPORTANT if place or data["violations"] else Rank.ALWAYS)
     add_caveats(screen, data["verdict"], "note", notes_of(data))
     left_out = ", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())
-    screen.listed("left out", [left_out] if left_out else [], VERBOSE)
+    screen.listed("left out", [left_out] if left_out else [], Rank.VERBOSE)
 
 
 def add_tolerated(screen: Screen, verdict: str, excused: Iterable[Mapping[str, Any]]) -> None:

@@ -2,8 +2,9 @@
 
 from typing import TYPE_CHECKING, Any
 
+from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.output import add_verdict
-from fencepost.harness.terminal.screen import USEFUL, Screen
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import NodeNames
 from fencepost.histories.durations import seconds
@@ -72,7 +73,7 @@ def _add_stored(screen: Screen, result: "Replay") -> None:
     results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
     add_verdict(screen, results, label="stored   ")
     names = NodeNames(result.header)
-    screen.quote("events", [event_words(event, names).strip() for event in result.breaking], USEFUL + 0.9)
+    screen.quote("events", [event_words(event, names).strip() for event in result.breaking], Rank.NEXT_STEP)
 
 
 def moment_data(moment: "Moment") -> dict[str, Any]:

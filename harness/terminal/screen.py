@@ -14,6 +14,7 @@ from enum import Enum, auto
 from rich.cells import cell_len
 from rich.text import Text
 
+from fencepost.harness.terminal.layout import LATEST_FIRST, Rank
 from fencepost.harness.text.printer import Printer, wrapped
 from fencepost.harness.text.program import runnable
 from fencepost.histories.escaping import printable
@@ -22,8 +23,6 @@ from fencepost.histories.escaping import printable
 #: The latter leaves room for the prompt on a screen of 24.
 VALID_LINES, SCREEN_LINES = 10, 23
 COLUMNS = 80
-#: The ranks. A fraction may be added to order the rows of one rank; otherwise the earlier row wins.
-VERBOSE, DETAIL, USEFUL, IMPORTANT, ALWAYS = range(5)
 _INDENT, _LABEL, _GAP, _CUT = 2, 7, 2, "..."
 
 Part = str | tuple[str, str]
@@ -43,7 +42,7 @@ class Row:
     form: _Form
     label: str
     lines: Sequence[Part]
-    rank: float
+    rank: Rank
     style: str = ""
     hang: int = 0
     below: "Row | None" = None
@@ -67,10 +66,10 @@ class Screen:
         first = len(self._rows)
         yield
         for row in self._rows[first:] if condition else ():
-            row.rank, row.brief = VERBOSE, None
+            row.rank, row.brief = Rank.VERBOSE, None
 
     def heading(
-        self, *parts: Part, hang: int = _INDENT, rank: float = ALWAYS, style: str = "", below: Row | None = None
+        self, *parts: Part, hang: int = _INDENT, rank: Rank = Rank.ALWAYS, style: str = "", below: Row | None = None
     ) -> Row:
         """Add one line without a label. hang: the indentation of its continuation."""
         return self._add(Row(_Form.HEADING, "", parts, rank, style, hang, below))
@@ -83,7 +82,7 @@ class Screen:
         self,
         label: str,
         lines: Iterable[str],
-        rank: float = ALWAYS,
+        rank: Rank = Rank.ALWAYS,
         style: str = "",
         hang: int = 0,
         below: Row | None = None,
@@ -94,18 +93,18 @@ class Screen:
     def caveats(self, label: str, lines: Iterable[str], style: str = "") -> None:
         """Add lines that qualify a verdict. None is left out, but one that does not fit is cut to its beginning."""
         for line in lines:
-            row = self.listed(label, [line], IMPORTANT + 0.99, style)
-            row.brief = replace(row, rank=ALWAYS, brief=row)
+            row = self.listed(label, [line], Rank.CAVEAT, style)
+            row.brief = replace(row, rank=Rank.ALWAYS, brief=row)
 
-    def command(self, label: str, command: str, rank: float = ALWAYS, below: Row | None = None) -> Row:
+    def command(self, label: str, command: str, rank: Rank = Rank.ALWAYS, below: Row | None = None) -> Row:
         """Add a command for the user to copy. It is never wrapped."""
         return self._add(Row(_Form.COMMAND, label, [runnable(command)], rank, below=below))
 
     def path(self, label: str, path: object) -> Row:
         """Add the path of a file. It is never wrapped."""
-        return self._add(Row(_Form.COMMAND, label, [str(path)], ALWAYS))
+        return self._add(Row(_Form.COMMAND, label, [str(path)], Rank.ALWAYS))
 
-    def quote(self, label: str, lines: Iterable[str], rank: float = ALWAYS, below: Row | None = None) -> Row:
+    def quote(self, label: str, lines: Iterable[str], rank: Rank = Rank.ALWAYS, below: Row | None = None) -> Row:
         """Add a program's output, such as a traceback. Only its last line is wrapped; others lose their middle."""
         return self._add(Row(_Form.QUOTE, label, list(lines), rank, below=below))
 
@@ -119,7 +118,7 @@ class Screen:
 
     def show(self, verdict: str | None = None) -> None:
         """Print as many rows as the verdict has room for. Without one, print all but those of --verbose."""
-        rows = [row for row in self._rows if self.verbose or row.rank > VERBOSE]
+        rows = [row for row in self._rows if self.verbose or row.rank > Rank.VERBOSE]
         if verdict is not None and not self.verbose:
             table_lines = len(list(_rendered(self._table, max(COLUMNS, self.page.width or COLUMNS))))
             most = min(VALID_LINES + table_lines, SCREEN_LINES) if verdict == "valid" else SCREEN_LINES
@@ -130,15 +129,15 @@ class Screen:
     def _fitting(self, rows: list[Row], most: int) -> list[Row]:
         width = max(COLUMNS, self.page.width or COLUMNS)
         chosen = _chosen(rows, most, width)
-        if any(row.rank >= IMPORTANT and row not in chosen and row.brief not in chosen for row in rows):
-            hint = Row(_Form.PROSE, "more", ["--verbose shows what is left out"], ALWAYS, "dim")
+        if any(row.rank >= Rank.IMPORTANT and row not in chosen and row.brief not in chosen for row in rows):
+            hint = Row(_Form.PROSE, "more", ["--verbose shows what is left out"], Rank.ALWAYS, "dim")
             return _chosen([*rows, hint], most, width)
         return chosen
 
 
 def _chosen(rows: Sequence[Row], most: int, width: int) -> list[Row]:
     """Return the rows to show, in their order; of a caveat that does not fit, its brief form."""
-    shown = {row for row in rows if row.rank >= ALWAYS}
+    shown = {row for row in rows if row.rank >= Rank.ALWAYS}
 
     def forms(whole: set[Row]) -> list[Row]:
         return [form for row in rows if (form := row if row in whole else row.brief)]
@@ -149,10 +148,17 @@ def _chosen(rows: Sequence[Row], most: int, width: int) -> list[Row]:
         return sum(max(1, math.ceil(cell_len(line) / width)) for line in lines)
 
     most = max(most, height(shown))
-    for row in sorted(rows, key=lambda row: -row.rank):
+    for row in _by_rank(rows):
         if (row.below is None or row.below in shown) and height(shown | {row}) <= most:
             shown.add(row)
     return forms(shown)
+
+
+def _by_rank(rows: Sequence[Row]) -> Iterator[Row]:
+    """Yield the rows in the order in which they get room."""
+    for rank in reversed(Rank):
+        of_rank = [row for row in rows if row.rank == rank]
+        yield from reversed(of_rank) if rank in LATEST_FIRST else of_rank
 
 
 def _rendered(rows: Sequence[Row], width: int | None) -> Iterator[Text]:
@@ -173,7 +179,7 @@ def _rendered(rows: Sequence[Row], width: int | None) -> Iterator[Text]:
 
 def _lines(row: Row, lead: int, width: int | None) -> list[str]:
     lines = [printable(str(line)) for line in row.lines]
-    if row.brief is not None and row.rank == ALWAYS:
+    if row.brief is not None and row.rank == Rank.ALWAYS:
         return [_beginning(line, max(COLUMNS, width or COLUMNS) - lead) for line in lines]
     if row.form is _Form.QUOTE and width is not None:
         return [*(_without_middle(line, width - lead) for line in lines[:-1]), lines[-1]]

@@ -5,12 +5,17 @@ from typing import Any
 
 from fencepost.harness.analysis.causes.steps import HANDLING
 from fencepost.harness.analysis.sentences import plain_message
-from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Row, Screen
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.screen import Row, Screen
 from fencepost.harness.text.words import joined
 from fencepost.histories.durations import seconds
 
 #: The label and the rank of each outcome of an experiment.
-_OUTCOMES = {"passes": ("passes", USEFUL), "fails": ("fails", VERBOSE), "fails otherwise": ("differs", VERBOSE)}
+_OUTCOMES = {
+    "passes": ("passes", Rank.USEFUL),
+    "fails": ("fails", Rank.VERBOSE),
+    "fails otherwise": ("differs", Rank.VERBOSE),
+}
 
 
 def rules(violations: Iterable[Mapping[str, Any]]) -> list[str]:
@@ -18,7 +23,7 @@ def rules(violations: Iterable[Mapping[str, Any]]) -> list[str]:
     return list(dict.fromkeys(violation["rule"] for violation in violations))
 
 
-def add_message(screen: Screen, violation: Mapping[str, Any], rank: float = ALWAYS) -> Row:
+def add_message(screen: Screen, violation: Mapping[str, Any], rank: Rank = Rank.ALWAYS) -> Row:
     """Add the rule and what happened."""
     message, when = plain_message(violation["message"]), seconds(violation["time_us"])
     when = "" if when in message else f" at {when}"
@@ -28,7 +33,7 @@ def add_message(screen: Screen, violation: Mapping[str, Any], rank: float = ALWA
 def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
     """Add the steps to a violation, each with its remarks, then the experiments and where the runs part."""
     if "steps" not in violation:  # an earlier version stored it
-        screen.listed("because", violation.get("because", ()), IMPORTANT)
+        screen.listed("because", violation.get("because", ()), Rank.IMPORTANT)
     _add_steps(screen, violation.get("steps", ()))
     for outcome, (label, rank) in _OUTCOMES.items():
         experiments = [one for one in violation.get("experiments", ()) if one["outcome"] == outcome]
@@ -40,21 +45,24 @@ def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
         lines = [f"at {seconds(parting['time_us'])} from the run {parting['run']}"]
         lines += [f"only here: {line}" for line in parting["failing"][:1]]
         lines += [f"only there: {line}" for line in parting["passing"][:1]]
-        screen.listed("parts", lines, VERBOSE, hang=2)
+        screen.listed("parts", lines, Rank.VERBOSE, hang=2)
 
 
 def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
     """If room is short, the last mistake and the faults come first, then the other steps from the latest on."""
     mistakes = [step for step in steps if step["kind"] == "contrary"]
     for number, step in enumerate(steps, 1):
-        is_mistake, is_last_mistake = step["kind"] == "contrary", bool(mistakes) and step is mistakes[-1]
-        place = number / (len(steps) + 1) / 10
-        rank = IMPORTANT + place + (0.6 if is_last_mistake else 0.3 if step["kind"] == "fault" else 0)
+        is_mistake = step["kind"] == "contrary"
+        if is_mistake and step is mistakes[-1]:
+            rank, first_rank = Rank.LAST_MISTAKE, Rank.LAST_MISTAKE_REMARK
+        elif is_mistake:
+            rank, first_rank = Rank.STEP, Rank.MISTAKE_REMARK
+        else:
+            rank, first_rank = Rank.FAULT_STEP if step["kind"] == "fault" else Rank.STEP, Rank.STEP_REMARK
         row = screen.listed("because", [f"{number}. {step['words']}"], rank, hang=3)
         first = next((remark for remark in step["remarks"] if not remark.startswith(HANDLING)), None)
         for remark in step["remarks"]:
-            rank = (USEFUL + 0.5 if is_mistake and remark is first else DETAIL + 0.5) + place
-            rank = IMPORTANT + 0.5 if is_last_mistake and remark is first else rank
+            rank = first_rank if remark is first else Rank.STEP_REMARK
             screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
 
 
@@ -65,4 +73,4 @@ def add_details(screen: Screen, details: Iterable[str]) -> None:
         label, _, line = detail.partition(": ")
         by_label.setdefault(label, []).append(line)
     for label, lines in by_label.items():
-        (screen.listed if label in ("keys", "stack") else screen.quote)(label, lines, IMPORTANT + 0.9)
+        (screen.listed if label in ("keys", "stack") else screen.quote)(label, lines, Rank.PROGRAM_OUTPUT)

@@ -11,7 +11,8 @@ from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.harness.analysis.coverage import checked_words
 from fencepost.harness.terminal import guarantees, output
-from fencepost.harness.terminal.screen import ALWAYS, DETAIL, USEFUL, Screen
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_details
 from fencepost.histories.plurals import count
 
@@ -91,11 +92,11 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
         add_not_checked(screen, [about])
     lost, has_failed = about["unacknowledged_batches"], verdict == "invalid"
     totals = totals_words([about]) + (f"; {count(lost, 'batch')} without acknowledgement" if lost else "")
-    screen.listed("checked", [totals], DETAIL if has_failed else ALWAYS)
+    screen.listed("checked", [totals], Rank.DETAIL if has_failed else Rank.ALWAYS)
     subjects = ["; ".join(about["checked"])] if about["checked"] else []
-    screen.listed("checked", subjects, DETAIL if has_failed else USEFUL + 0.7)
+    screen.listed("checked", subjects, Rank.DETAIL if has_failed else Rank.NOTE)
     restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
-    screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], USEFUL + 0.6)
+    screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], Rank.FAULTS)
 
 
 def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
@@ -110,5 +111,5 @@ def add_stored(screen: Screen, data: Mapping[str, Any]) -> None:
     """Add the commands for a stored run, and say if it has the application's records."""
     if data["run_directory"] is not None:
         holds = ["with the application's records; --no-records leaves them out"]
-        screen.listed("stored", holds if data["application"]["has_records"] else [], USEFUL + 0.55)
+        screen.listed("stored", holds if data["application"]["has_records"] else [], Rank.STORED)
         output.add_commands(screen, data["replay"], data["run_directory"], bool(data["violations"]))

@@ -26,8 +26,9 @@ from fencepost.harness.search.results import UNLIMITED, Campaign
 from fencepost.harness.terminal import guarantees, output
 from fencepost.harness.terminal.failure import Failure
 from fencepost.harness.terminal.junit import remove_junit, write_junit
+from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.terminal.screen import DETAIL, USEFUL, Screen
+from fencepost.harness.terminal.screen import Screen
 from fencepost.histories.durations import clock
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.plurals import count
@@ -79,7 +80,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
             screen, done, _smallest(done, reduced), remarks, add_table=lambda: report and report(done, screen)
         )
         with screen.verbose_if(done.verdict == "invalid"):
-            screen.listed("not run", notes, USEFUL)
+            screen.listed("not run", notes, Rank.USEFUL)
             _add_checked(screen, done, reference.result)
         campaign_output.add_last_details(screen, done)
         guarantees.add_rule_table(screen, done.conclusion().claims)
@@ -146,15 +147,15 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     summary.add_not_checked(screen, [outcome.extra for outcome in campaign.outcomes.values() if outcome.extra])
     screen.listed("checked", [summary.totals_words(outcome.extra for outcome in campaign.all_outcomes())])
     without_faults = "; ".join(reference.data["application"]["checked"]) or "nothing"
-    screen.listed("checked", [f"for example, in the run without faults: {without_faults}"], DETAIL)
+    screen.listed("checked", [f"for example, in the run without faults: {without_faults}"], Rank.DETAIL)
     runs = count(campaign.done, "run") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} runs"
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
-    screen.listed("runs", [runs], USEFUL + 0.5)
+    screen.listed("runs", [runs], Rank.RUN)
     if late := sum(bool(outcome.extra.get("repeated_for_load")) for outcome in campaign.all_outcomes()):
         screen.caveats("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])
     faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
-    screen.listed("faults", [faults or "none were injected"], USEFUL + 0.4)
+    screen.listed("faults", [faults or "none were injected"], Rank.CONFIG)
 
 
 def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, Failure]:
@@ -176,7 +177,7 @@ def _add_reduced(one: Reduced, screen: Screen) -> None:
     application_output.add_reduced(screen, one)
     if one.run_directory is not None and not one.is_exact:
         again = f"instead of --runs, give --seed {one.seed} --schedule {shlex.quote(one.run_directory)}"
-        screen.listed("again", [again], USEFUL + 0.97)
+        screen.listed("again", [again], Rank.REPEAT)
 
 
 def _data(campaign: Campaign, reduced: Mapping[str, Reduced], notes: Sequence[str]) -> dict[str, Any]:

@@ -20,8 +20,9 @@ from fencepost.harness.cli.options import typed_parameters
 from fencepost.harness.cli.values import TIME
 from fencepost.harness.real.system.signals import interruptible
 from fencepost.harness.terminal import output
+from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.terminal.screen import ALWAYS, Screen
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.virtual.virtual_time import in_virtual_time
 from fencepost.histories.durations import duration
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
@@ -155,7 +156,7 @@ def _print(path: Path | None, seen: Discovery, options: Mapping[str, Any], has_s
     screen = Screen(verbose=True)
     screen.heading((f"Wrote {path}" if path else "No file was written", "bold"))
     screen.listed("failed", seen.failures)
-    screen.quote("output", seen.output[-3:] if seen.failures else [], ALWAYS)
+    screen.quote("output", seen.output[-3:] if seen.failures else [], Rank.ALWAYS)
     if path is not None:
         for label, names in found.items():
             screen.listed(label, [", ".join(names) or "none"])

@@ -15,9 +15,10 @@ from fencepost.harness.application.running.series import NOT_APPLICABLE, Outcome
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.terminal import guarantees, junit, output
+from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.notes import shared_notes
 from fencepost.harness.terminal.progress import Progress
-from fencepost.harness.terminal.screen import DETAIL, IMPORTANT, USEFUL, Screen
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import rules
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.printer import Printer
@@ -70,7 +71,7 @@ def add_reduced(screen: Screen, one: Reduced) -> None:
             f"{place}. {_when(fault, one.faults)}: {scheduled_fault_words(fault, one.faults)}"
             for place, fault in enumerate(one.faults, 1)
         ]
-        screen.listed("shrunk", faults, IMPORTANT + 0.2, hang=3)
+        screen.listed("shrunk", faults, Rank.SMALLEST_SCHEDULE, hang=3)
 
 
 def shrunk_data(one: Reduced | None, original: str | None) -> dict[str, Any] | None:
@@ -146,10 +147,10 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conc
     for label, name in (("failed", "invalid"), ("unknown", "unknown")):
         causes = _by_reason(by_verdict[name])
         screen.listed(label, [causes] if causes else [])
-    rank = USEFUL + 0.85 if verdict == "valid" else DETAIL
+    rank = Rank.PASSED if verdict == "valid" else Rank.DETAIL
     screen.listed("passed", [passed] if (passed := _by_reason(by_verdict["valid"])) else [], rank)
     not_run = _by_reason(by_verdict[NOT_APPLICABLE])
-    screen.listed("not run", [not_run] if not_run else [], IMPORTANT if verdict == "unknown" else rank)
+    screen.listed("not run", [not_run] if not_run else [], Rank.IMPORTANT if verdict == "unknown" else rank)
     _add_triggered(screen, outcomes)
     runs = [outcome.result.data for outcome in outcomes if outcome.result is not None]
     refusals = dict.fromkeys(line for run in runs for line in run["application"]["refusals"])
@@ -162,7 +163,7 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conc
         _add_outcome(screen, told, is_named=True)
         for other in by_verdict[verdict][1:]:
             if replay := (shrunk_data(other.reduced, None) or _data(other))["replay"]:
-                screen.command("others", replay, USEFUL + 0.95)
+                screen.command("others", replay, Rank.OTHER_OUTCOMES)
 
 
 def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Collection[str]) -> None:
@@ -204,7 +205,7 @@ def _add_triggered(screen: Screen, outcomes: Sequence[Outcome]) -> None:
     happened = [one.name for one in applicable if not _is_not_triggered(_data(one))]
     if 0 < len(happened) < len(applicable):
         advice = f"to leave out those that were not triggered: --schedule {','.join(happened)}"
-        screen.listed("advice", [advice], USEFUL + 0.9)
+        screen.listed("advice", [advice], Rank.NEXT_STEP)
 
 
 def _print_table(page: Printer, outcomes: Sequence[Outcome], conclusion: Conclusion) -> None:

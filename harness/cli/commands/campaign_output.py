@@ -24,8 +24,9 @@ from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import TRANSACTIONS
 from fencepost.harness.terminal import guarantees, junit, output
 from fencepost.harness.terminal.failure import Failure
+from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.notes import by_reason_words
-from fencepost.harness.terminal.screen import ALWAYS, DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_details, rules
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import joined, shape_words, workers_words
@@ -75,15 +76,17 @@ def print_campaign(
     add_verdict(screen, campaign, smallest, notes, warnings)
     with screen.verbose_if(campaign.verdict == "invalid"):
         screen.listed(
-            "checked", [checked_words(campaign.coverage.checked)], VERBOSE if campaign.verdict == "valid" else ALWAYS
+            "checked",
+            [checked_words(campaign.coverage.checked)],
+            Rank.VERBOSE if campaign.verdict == "valid" else Rank.ALWAYS,
         )
-        screen.listed("runs", [_runs_words(campaign)], USEFUL + 0.5)
+        screen.listed("runs", [_runs_words(campaign)], Rank.RUN)
         output.add_cluster(screen, cluster)
         first, *others = coverage_words(campaign.coverage.to_data(), *_known(campaign))
-        screen.listed("coverage", [first], DETAIL)
-        screen.listed("coverage", others, VERBOSE)
+        screen.listed("coverage", [first], Rank.DETAIL)
+        screen.listed("coverage", others, Rank.VERBOSE)
         ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
-        screen.listed("migration", [ends] if ends else [], IMPORTANT)
+        screen.listed("migration", [ends] if ends else [], Rank.IMPORTANT)
         output.add_downtime(screen, campaign.away.to_data(), cluster.times_divided_by)
     add_last_details(screen, campaign)
     _add_next(screen, campaign)
@@ -139,15 +142,17 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
     """Add the skipped faults, the digest, and what has cut the campaign short."""
     # Those of the user's own schedule may be the reason for UNKNOWN.
     is_reason = campaign.config.spec.faults is not None and campaign.verdict == "unknown"
-    screen.listed("skipped", skip_counts(campaign.coverage.skips), USEFUL + 0.7 if is_reason else VERBOSE)
-    screen.listed("digest", [campaign.digest], VERBOSE)
-    screen.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [], VERBOSE)
+    screen.listed("skipped", skip_counts(campaign.coverage.skips), Rank.NOTE if is_reason else Rank.VERBOSE)
+    screen.listed("digest", [campaign.digest], Rank.VERBOSE)
+    screen.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [], Rank.VERBOSE)
     if campaign.deaths:
         screen.heading(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
     if campaign.stopped is not None and (campaign.config.seeds != UNLIMITED or campaign.interrupted):
         is_as_asked = campaign.config.until_failure and bool(campaign.found()) and not campaign.interrupted
         words = f"ended early: {campaign.stopped} after {campaign.runs_words('seed')}"
-        screen.heading(words, style="yellow" if campaign.interrupted else "", rank=VERBOSE if is_as_asked else ALWAYS)
+        screen.heading(
+            words, style="yellow" if campaign.interrupted else "", rank=Rank.VERBOSE if is_as_asked else Rank.ALWAYS
+        )
     if campaign.can_resume:
         screen.heading("To continue, repeat the command with --resume.")
 
@@ -165,19 +170,19 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: dict[str, Failur
         failure = failure_of(campaign, first) if shrunk_rule is None else smallest.pop(shrunk_rule)
         seeds = _seeds_words(campaign, outcomes, campaign.failing[rule])
         if place and not screen.verbose:
-            rank = ALWAYS if place < output.MAX_SHOWN else IMPORTANT
+            rank = Rank.ALWAYS if place < output.MAX_SHOWN else Rank.IMPORTANT
             shrunk = "" if failure.faults is None else f", shrunk to {count(failure.faults, 'fault')}"
             row = screen.heading((f"  {rule}", "bold"), f" in {seeds}{shrunk}", hang=4, rank=rank)
-            message_rank = IMPORTANT + 0.3 if shrunk else USEFUL + 0.8
+            message_rank = Rank.SHRUNK_VIOLATION if shrunk else Rank.OTHER_VIOLATION
             screen.heading(f"    {failure.violation['message']}", hang=4, rank=message_rank, below=row)
             screen.command("replay", failure.replay or replay_of(campaign, first), rank, below=row)
             continue
         failure._replace(replay=failure.replay or replay_of(campaign, first)).add_to(screen)
-        screen.listed("failed", [seeds], USEFUL + 0.9)
+        screen.listed("failed", [seeds], Rank.NEXT_STEP)
         others = [other for other in rules(first.violations) if other != failure.violation["rule"]]
-        screen.listed("failed", [f"seed {first.seed} also broke {joined(others)}"] if others else [], VERBOSE)
+        screen.listed("failed", [f"seed {first.seed} also broke {joined(others)}"] if others else [], Rank.VERBOSE)
         for outcome in outcomes[:MAX_SEEDS]:
-            screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), VERBOSE)
+            screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), Rank.VERBOSE)
 
 
 def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int) -> str:
@@ -200,10 +205,12 @@ def _add_unknown(screen: Screen, campaign: Campaign) -> None:
     for place, (reason, first) in enumerate(firsts.items()):
         others, is_told = campaign.reasons[reason] - 1, place == 0 and campaign.verdict == "unknown"
         more = f"   (and {count(others, 'more seed')} like it)" if others else ""
-        row = screen.listed("unknown", [f"seed {first.seed}: {first.reason}{more}"], ALWAYS if is_told else IMPORTANT)
+        row = screen.listed(
+            "unknown", [f"seed {first.seed}: {first.reason}{more}"], Rank.ALWAYS if is_told else Rank.IMPORTANT
+        )
         if is_told or screen.verbose:
             add_details(screen, first.details)
-        screen.command("replay", replay_of(campaign, first), ALWAYS if is_told else USEFUL + 0.9, below=row)
+        screen.command("replay", replay_of(campaign, first), Rank.ALWAYS if is_told else Rank.NEXT_STEP, below=row)
 
 
 def verdict_words(campaign: Campaign) -> str:
@@ -236,7 +243,7 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
         return
     if not config.spec.bugs:
         command = f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"
-        screen.command("try next", command, USEFUL + 0.3)
+        screen.command("try next", command, Rank.HINT)
         return
     wanted, kinds = " ".join(f"--bug {bug}" for bug in config.spec.bugs), with_missing_faults(config.spec)
     wanted += f" --faults {kinds}" if kinds != ALL else ""

@@ -9,7 +9,8 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
 from fencepost.harness.terminal import output
 from fencepost.harness.terminal.failure import Failure
-from fencepost.harness.terminal.screen import DETAIL, USEFUL, Screen
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.words import shape_words
 from fencepost.histories.durations import clock, duration, rounded_duration
@@ -75,15 +76,15 @@ def _add_size(shrunk: Shrunk, screen: Screen) -> None:
     elif not shrunk.finished:
         screen.listed("shrunk", ["the time limit was reached: a larger --budget may give less"], style="yellow")
     nodes = f"{shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
-    screen.listed("shrunk", [nodes + (", constant latencies" if spec.steady else "")], DETAIL)
+    screen.listed("shrunk", [nodes + (", constant latencies" if spec.steady else "")], Rank.DETAIL)
     faults = spec.faults or []
     lines = [f"{_when(fault)}: {scheduled_fault_words(fault, faults)}{_trigger(fault)}" for fault in faults]
-    screen.listed("faults", lines, USEFUL + 0.45, hang=2)
+    screen.listed("faults", lines, Rank.SHRUNK_FAULTS, hang=2)
     operations = spec.workload or []
     lines = [f"{_when(one)}: client {one['client']}: {one['f']}{_rest(one)}" for one in operations[:MAX_OPERATIONS]]
     if len(operations) > MAX_OPERATIONS:
         lines.append(f"and {count(len(operations) - MAX_OPERATIONS, 'more operation')} (spec.json has them)")
-    screen.listed("clients", lines, DETAIL + 0.8, hang=2)
+    screen.listed("clients", lines, Rank.SHRUNK_CLIENTS, hang=2)
 
 
 def _when(record: dict[str, Any]) -> str:

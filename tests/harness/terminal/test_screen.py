@@ -2,7 +2,8 @@
 
 import io
 
-from fencepost.harness.terminal.screen import DETAIL, IMPORTANT, USEFUL, VERBOSE, Screen
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.text.printer import Printer
 
 LONG = " ".join(["word"] * 30)
@@ -18,10 +19,10 @@ def shown(add, verdict="valid", width=80, verbose=False):
 
 
 def ranked(screen):
-    screen.listed("low", map(str, range(5)), DETAIL)
-    screen.listed("high", map(str, range(6)), USEFUL)
-    screen.listed("short", ["fits"], DETAIL)
-    screen.listed("hidden", ["by default"], VERBOSE)
+    screen.listed("low", map(str, range(5)), Rank.DETAIL)
+    screen.listed("high", map(str, range(6)), Rank.USEFUL)
+    screen.listed("short", ["fits"], Rank.DETAIL)
+    screen.listed("hidden", ["by default"], Rank.VERBOSE)
 
 
 def labels(lines):
@@ -37,7 +38,7 @@ def test_the_lowest_ranks_are_left_out_whole():
 def test_a_pipe_gets_the_rows_of_80_columns_without_wrapping():
     def add(screen):
         for number in range(4):
-            screen.listed(f"row{number}", [LONG], USEFUL)
+            screen.listed(f"row{number}", [LONG], Rank.USEFUL)
 
     assert labels(shown(add, width=None)) == labels(shown(add)) == ["row0", "row1", "row2"]
     assert (len(shown(add, width=None)), len(shown(add))) == (4, 10)
@@ -55,8 +56,8 @@ def test_no_caveat_is_left_out_even_beyond_the_limit():
 
 def test_what_is_important_is_not_left_out_silently():
     def add(screen):
-        step = screen.listed("because", map(str, range(30)), IMPORTANT)
-        screen.listed("because", ["a remark on that step"], USEFUL, below=step)
+        step = screen.listed("because", map(str, range(30)), Rank.IMPORTANT)
+        screen.listed("because", ["a remark on that step"], Rank.USEFUL, below=step)
 
     assert shown(add, "invalid") == ["INVALID", "  more     --verbose shows what is left out"]
 

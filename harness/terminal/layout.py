@@ -1,0 +1,52 @@
+"""The order in which the rows of every result get room on the screen."""
+
+from enum import IntEnum, auto
+
+
+class Rank(IntEnum):
+    """What a row is, from the first to be left out to the last. Among rows of one rank, the earlier one stays."""
+
+    #: Shown only with --verbose.
+    VERBOSE = auto()
+
+    # What fills a screen that has room left.
+    DETAIL = auto()
+    STEP_REMARK = auto()
+    SHRUNK_CLIENTS = auto()
+
+    # What was run.
+    USEFUL = auto()
+    DOWNTIME = auto()
+    HINT = auto()
+    CONFIG = auto()
+    SHRUNK_FAULTS = auto()
+    RUN = auto()
+    MISTAKE_REMARK = auto()
+    STORED = auto()
+    FAULTS = auto()
+    NOTE = auto()
+
+    # What else happened, and what to do next.
+    OTHER_VIOLATION = auto()
+    PASSED = auto()
+    NEXT_STEP = auto()
+    OTHER_OUTCOMES = auto()
+    REPEAT = auto()
+
+    # Why it failed. If one of these is left out, a row says that --verbose has more.
+    IMPORTANT = auto()
+    STEP = auto()
+    SMALLEST_SCHEDULE = auto()
+    SHRUNK_VIOLATION = auto()
+    FAULT_STEP = auto()
+    LAST_MISTAKE_REMARK = auto()
+    LAST_MISTAKE = auto()
+    PROGRAM_OUTPUT = auto()
+    CAVEAT = auto()
+
+    #: Shown even if the screen is full.
+    ALWAYS = auto()
+
+
+#: Of these, the later row stays, because it is closer to the violation.
+LATEST_FIRST = (Rank.STEP, Rank.FAULT_STEP, Rank.STEP_REMARK, Rank.MISTAKE_REMARK)
