@@ -10,6 +10,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import is_partition
 from fencepost.histories.vocabulary import DiskLost, Injected, Recovered
 
 _METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
@@ -97,8 +98,8 @@ class Catastrophes:
         if (end := self.end_of(assumption)) is not None and end.index < min(events):
             return False
         self.has_lost_metadata |= assumption == Assumption.METADATA
-        is_partition = key is not None and key.rpartition("-")[2].isdecimal()
-        is_spared = is_partition and key not in self._partitions and (is_local or not self._may_spread)
+        is_of_partition = key is not None and is_partition(key)
+        is_spared = is_of_partition and key not in self._partitions and (is_local or not self._may_spread)
         return assumption != Assumption.RECORDS or not is_spared
 
     def _take_fault(self, event: Injected) -> None:

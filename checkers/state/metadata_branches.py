@@ -13,6 +13,7 @@ from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.core.rule import KRAFT
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import split_partition
 
 #: The batches from the start of the log.
 Branch = list[ev.MetadataApplied]
@@ -122,7 +123,7 @@ class MetadataBranches(Consumer):
             if event.index not in kept
             for _, _, fields in event.records
         }
-        topic, _, number = (key or "").rpartition("-")
+        topic, number = split_partition(key or "")
         subjects = {key, topic} if number.isdecimal() else {key}
         return not subjects.isdisjoint(names.values()) and subjects.isdisjoint(forgotten)
 

@@ -14,7 +14,6 @@ a new branch (see `metadata_branches`) on top of the forgotten ones, and ignores
 """
 
 from dataclasses import dataclass, field
-from functools import lru_cache
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.routing import Consumer, handles
@@ -22,6 +21,7 @@ from fencepost.checkers.state.metadata_branches import MetadataBranches
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import group_partition
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import MetadataApplied, RecordFields
 
 NO_LEADER = -1
@@ -157,12 +157,6 @@ def identity(key: str, topic_id: str) -> str:
 def key_of(name: str) -> str:
     """Return "orders-0" for "orders-0/<topic id>"."""
     return name.partition("/")[0]
-
-
-@lru_cache(maxsize=1024)
-def topic_of(name: str) -> str:
-    """Return "orders" for "orders-0" or "orders-0/<topic id>"."""
-    return name.partition("/")[0].rpartition("-")[0]
 
 
 class MetadataView(Consumer):

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, UNSEEN_BOUNCE, Cause
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.histories.event import Event
+from fencepost.histories.partition_names import topic_of
 
 
 @dataclass(slots=True, eq=False)
@@ -166,7 +167,7 @@ class PartitionLedger:
 
     @property
     def topic(self) -> str:
-        return self.key.rpartition("-")[0]
+        return topic_of(self.key)
 
     def replica(self, node: int) -> ReplicaLog:
         """Return the log on that node. A node without one gets an empty log."""

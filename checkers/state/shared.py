@@ -12,7 +12,7 @@ from fencepost.checkers.state.exchanges import Exchanges
 from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.metadata_branches import MetadataBranches
-from fencepost.checkers.state.metadata_view import MetadataView, topic_of
+from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import TransactionLogs
 from fencepost.checkers.state.transactions import Transactions
@@ -21,6 +21,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INFO, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 
 class SharedState:

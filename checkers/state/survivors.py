@@ -11,12 +11,13 @@ from collections.abc import Iterable
 from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.policy.causes import MAJORITY_LOST, NO_CAUSE, NODE_MISSING, Cause
 from fencepost.checkers.state.event_index import NOW
-from fencepost.checkers.state.metadata_view import key_of, topic_of
+from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 #: internal topic -> the setting with its replication factor
 _FACTORS = {

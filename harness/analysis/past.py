@@ -223,8 +223,3 @@ def record_partition(record: ev.RecordFields) -> str | None:
 def record_topic(record: ev.RecordFields) -> str:
     """Return the topic that a metadata record changes, or an empty string."""
     return str(record.get("topic_id", "")).partition("@")[0]
-
-
-def is_partition(key: str) -> bool:
-    """Return whether an event's key names a topic-partition, such as "orders-0", and not a group."""
-    return key.rpartition("-")[2].isdecimal()

@@ -18,6 +18,7 @@ from fencepost.harness.runs.run import step_fields
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import (
     AppAssignment,
@@ -78,7 +79,7 @@ class Evidence:
         """Return the violation's `steps` and `because`, and `requests`, which has the parts of each request."""
         involved = [self._events[index] for index in violation["events"]]
         decisive, key = involved[-1], violation["key"]
-        partition = key if str(key).rpartition("-")[0] in TOPICS else None
+        partition = key if topic_of(str(key)) in TOPICS else None
         instances = self._facts.instances(_ROLES[violation["rule"]])
         if isinstance(decisive, DriverLine):
             instances = [decisive.instance]

@@ -23,6 +23,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.protocol import errors
 
@@ -102,7 +103,7 @@ def roles_in(events: Sequence[Event]) -> Roles:
     return {
         role: _seen([(event.time_us, event.node) for event in takeovers])
         for role, takeovers in Timeline.of(Header(), events).successions().items()
-        if role in (CONTROLLER, ENSEMBLE) or role.rpartition("-")[0] in _TOPICS
+        if role in (CONTROLLER, ENSEMBLE) or topic_of(role) in _TOPICS
     }
 
 
@@ -149,7 +150,7 @@ def _requests(events: Iterable[Event]) -> _Requests:
             since_us[event.process] = event.time_us
         elif event.type in COMPLETIONS and _is_client(event) and event.key is not None:
             # Other topics are created and deleted, so a failed write to them is no outage.
-            topic = event.key.rpartition("-")[0]
+            topic = topic_of(event.key)
             is_write = isinstance(event, ev.Produce) and event.acks == ev.ACKS_ALL and topic in TOPICS
             what = GROUPS if event.f in _GROUP_OPERATIONS else WRITES if is_write else None
             if what is not None:

@@ -29,6 +29,7 @@ from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
+from fencepost.histories.partition_names import index_of, split_partition, topic_of
 from fencepost.histories.store import HISTORY, SPEC, read_json, run_file
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.configuration.effective import AS_CONFIGURED
@@ -197,7 +198,7 @@ def _workload(events: Iterable[Event], clients: int, heal_us: int) -> Operations
 def _operation_fields(event: Event, client: int) -> dict[str, Any]:
     """Return the operation's fields, from its invocation."""
     if isinstance(event, ev.Produce | ev.FinalRead):
-        topic, _, index = event.key.rpartition("-")
+        topic, index = split_partition(event.key)
         place = {"topic": topic, "partition": int(index)}
         if isinstance(event, ev.FinalRead):
             return place
@@ -208,7 +209,7 @@ def _operation_fields(event: Event, client: int) -> dict[str, Any]:
         given = {name: value for name, value in fields_of(event).items() if name == "instance"}
         return {**own, "group": group, "instance": own["instance"] if group == own["group"] else None, **given}
     if isinstance(event, ev.OffsetFetch):
-        partitions = [[topic, int(index)] for topic, _, index in (name.rpartition("-") for name in event.partitions)]
+        partitions = [[topic_of(name), index_of(name)] for name in event.partitions]
         return {"group": event.key, "require_stable": False, "partitions": partitions}
     return fields_of(event) if event.key is None else {"key": event.key, **fields_of(event)}
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import InputError
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
@@ -88,7 +89,7 @@ class ClusterState:
         if name not in self.partitions:
             hint = did_you_mean(name, self.partitions) if self.partitions else "there is none"
             raise InputError(f"{name!r:.60} is not a topic-partition at {self.time_us / 1_000_000:g} s; {hint}")
-        topic, _, index = name.rpartition("-")
+        topic, index = split_partition(name)
         if isinstance(self.cluster, KRaftCluster):
             state = self._image.partitions[self._image.topics[topic], int(index)]
             leader, epochs = state.leader, (state.leader_epoch, state.partition_epoch)

@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 from fencepost.harness.debugger.cluster_state import ClusterState, topic_in
 from fencepost.harness.debugger.transactions import coordinated
 from fencepost.histories.errors import InputError
+from fencepost.histories.partition_names import split_partition
 from fencepost.model.broker.groups.consumer.conversion import by_name
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
@@ -62,7 +63,7 @@ def run_tool(state: ClusterState, tool: str, words: Sequence[str]) -> list[str]:
 def _server(state: ClusterState, given: str | None) -> int | None:
     if given is None:
         return None
-    number = given.rpartition("-")[2]
+    number = split_partition(given)[1]
     running = state.cluster.running_brokers()
     if not number.isdecimal() or int(number) not in running:
         raise InputError(
@@ -79,7 +80,7 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
     if image is None:
         for name in state.partitions:
             one = state.partition(name)
-            topic, _, index = name.rpartition("-")
+            topic, index = split_partition(name)
             known.setdefault(topic, []).append(
                 (int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas)
             )

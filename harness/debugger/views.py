@@ -11,6 +11,7 @@ from fencepost.harness.terminal.replay_output import facts
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import NodeNames
 from fencepost.histories.durations import seconds
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.plurals import count
 from fencepost.model.broker.kafka_apis import KafkaApis
 
@@ -117,7 +118,7 @@ def _cells(state: ClusterState, partition: PartitionState, node: int) -> tuple[s
     isr = replica["isr"]
     if replica["role"] != "leader":
         image = state.cluster.running_brokers()[node].image
-        topic, _, index = partition.name.rpartition("-")
+        topic, index = split_partition(partition.name)
         known = image.partitions.get((image.topics.get(topic, ""), int(index)))
         isr = [] if known is None else list(known.isr)
     return (

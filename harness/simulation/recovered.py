@@ -8,6 +8,7 @@ clients test it afterwards.
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from fencepost.histories.partition_names import topic_of
 from fencepost.model.broker.transactions.state import ONGOING, PREPARED
 from fencepost.model.client.groups.listening_member import ListeningMember
 from fencepost.model.protocol.group import partition_name
@@ -67,7 +68,7 @@ def have_converged(members: Collection[ListeningMember], state: Mapping[str, Any
             not all(member.joined for member in own)
             or name not in groups
             or sorted(groups[name]["members"]) != sorted(member.member_id for member in own)
-            or owned != sorted(one for one in partitions if one.rpartition("-")[0] in topics)
+            or owned != sorted(one for one in partitions if topic_of(one) in topics)
         ):
             return False
     return True

@@ -34,6 +34,7 @@ from typing import Any
 
 from fencepost.harness.simulation.invalid_requests import generate_invalid_requests
 from fencepost.harness.simulation.timing import Phases
+from fencepost.histories.partition_names import topic_of
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
@@ -169,7 +170,7 @@ def keeping_placement(
         wanted = operation["replicas"] if operation["f"] == "reassign" else []
         if not wanted or len(set(wanted) & set(shape.broker_ids())) < len(wanted):
             kept.append(operation)  # also the requests that are invalid on purpose
-        elif operation["key"].rpartition("-")[0] not in assignments:
+        elif topic_of(operation["key"]) not in assignments:
             brokers = list(dict.fromkeys([*wanted, *shape.broker_ids()]))
             names = [racks.get(broker) for broker in brokers]
             place_in_rack = {broker: names[:place].count(names[place]) for place, broker in enumerate(brokers)}

@@ -15,6 +15,7 @@ from fencepost.harness.wire.codec.batches import ClientRecord, InvalidRecordsErr
 from fencepost.harness.wire.codec.compression import DecompressionError, TooLargeError
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppProduce
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.protocol.records import RecordBatch
@@ -82,7 +83,7 @@ def batch_contents(
     """Yield the partition and the value of `app-records` for each readable batch. sent: its name -> its partition."""
     for name, partition in sent.items():
         with suppress(*UNREADABLE):
-            yield partition, {"batch": name, **_contents(spec, batches[name], partition.rpartition("-")[0], max_bytes)}
+            yield partition, {"batch": name, **_contents(spec, batches[name], topic_of(partition), max_bytes)}
 
 
 def observe_deletions(cluster: SimulatedCluster, event: Event) -> None:
@@ -92,7 +93,7 @@ def observe_deletions(cluster: SimulatedCluster, event: Event) -> None:
             name
             for broker in cluster.running_brokers().values()
             for name in broker.replica_manager.partitions
-            if name.rpartition("-")[0] == event.key
+            if topic_of(name) == event.key
         }
         for node, partition, value in current_logs(cluster, sorted(partitions), is_final=False):
             cluster.recorder.observe(cluster.now_us, "app-log", node, partition, value, None, None)

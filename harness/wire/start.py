@@ -9,6 +9,7 @@ from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAIL, INFO
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.partition_names import topic_of
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.data import InitProducerIdRequest
@@ -77,6 +78,6 @@ def _have_coordinators(cluster: SimulatedCluster) -> bool:
     led = {
         event.key
         for event in events
-        if event.f == "leader-start" and str(event.key).rpartition("-")[0] in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
+        if event.f == "leader-start" and topic_of(str(event.key)) in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
     }
     return led <= {event.key for event in events if event.f in ("coordinator-loaded", "txn-coordinator-loaded")}

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Literal, TypedDict
 
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.vocabulary.declaration import (
     EMPTY,
     SOME,
@@ -154,7 +155,7 @@ class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
 
     def by_id(self, partition: str) -> str:
         """Return the name that this event has for a partition such as `orders-0`."""
-        topic, _, index = partition.rpartition("-")
+        topic, index = split_partition(partition)
         return f"{self.topics[topic][0]}-{index}" if topic in self.topics else partition
 
 

@@ -7,6 +7,7 @@ notifies listeners of role changes. Requests are handled in `follower_fetches`, 
 
 from typing import Any, Protocol
 
+from fencepost.histories.partition_names import index_of
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.coordinator_log import CoordinatorLog
@@ -87,7 +88,7 @@ class ReplicaManager(HostedPartitions):
         found = []
         for name in self.log_names():
             partition, _, topic_id = name.partition("/")
-            if self.is_stray(topic_id, int(partition.rpartition("-")[2])):
+            if self.is_stray(topic_id, index_of(partition)):
                 found.append(name)
         return found
 
@@ -193,7 +194,7 @@ class ReplicaManager(HostedPartitions):
     def offline_replicas(self) -> tuple[tuple[str, int], ...]:
         """(topic id, partition) of the logs in failed directories."""
         names = [log.partition("/") for log in self.directories.offline_logs()]
-        return tuple((topic_id, int(name.rpartition("-")[2])) for name, _, topic_id in names)
+        return tuple((topic_id, index_of(name)) for name, _, topic_id in names)
 
     def stop_offline_replicas(self) -> None:
         """Stop the replicas in failed directories (ReplicaManager.handleLogDirFailure)."""

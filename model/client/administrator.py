@@ -12,6 +12,7 @@ makes the broker find the current leader. Without it, the broker would keep send
 from typing import Any
 
 from fencepost.histories.event import FAIL, OK
+from fencepost.histories.partition_names import split_partition
 from fencepost.model.client.classification import ADMINISTRATION, BY_STATE
 from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.operation import Operation
@@ -175,7 +176,7 @@ def _arguments(data: dict[str, Any]) -> dict[str, Any]:
         return {"broker": int(key)}
     if name in _VOTER_CHANGES:
         return {"node_id": int(key), "directory_id": data["directory"]}
-    topic, _, index = key.rpartition("-")
+    topic, index = split_partition(key)
     if name == "elect-leader":
         return {"topic": topic, "partition": int(index), "election_type": data["election_type"]}
     return {"topic": topic, "partition": int(index), "replicas": data["replicas"]}

@@ -11,6 +11,7 @@ Source: KafkaApis, ReplicaManager and ZkBrokerEpochManager with migrationEnabled
 from collections.abc import Callable
 from typing import Any
 
+from fencepost.histories.partition_names import split_partition
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.migration.quorum_registration import QuorumRegistration
 from fencepost.model.protocol.zk_controller import LeaderAndIsrRequest, UpdateMetadataRequest
@@ -75,7 +76,7 @@ class HybridControlRequests(ControlRequests):
         named = {(self.identity(state.topic, state.topic_id), state.partition): None for state in request.partitions}
         for name in self._replica_manager.log_names():
             partition, _, topic_id = name.partition("/")
-            topic, _, index = partition.rpartition("-")
+            topic, index = split_partition(partition)
             if (self.identity(topic, topic_id), int(index)) not in named and self.must_delete_stray():
                 self._delete_stray(topic, topic_id, int(index))
 

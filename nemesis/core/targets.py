@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
+from fencepost.histories.partition_names import split_partition, topic_of
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import ROLE_ALIASES
 from fencepost.nemesis.core.cluster import Cluster
@@ -86,7 +87,7 @@ def check_target(data: Any) -> str | None:
             return f"{name} must be {what}, not {data[name]!r:.60}"
     if needed == "partition" and not is_partition(data["partition"]):
         return f"partition must be a topic and a number, such as orders-0, not {data['partition']!r:.60}"
-    if role == "coordinator" and data["partition"].rpartition("-")[0] != OFFSETS_TOPIC:
+    if role == "coordinator" and topic_of(data["partition"]) != OFFSETS_TOPIC:
         return (
             f"coordinator needs a partition of __consumer_offsets, such as __consumer_offsets-0, not "
             f"{data['partition']!r:.60}; for other partitions use leader"
@@ -104,8 +105,8 @@ def is_partition(name: Any) -> bool:
     """Return whether `name` has the form topic-index."""
     return (
         isinstance(name, str)
-        and re.fullmatch(r"0|[1-9][0-9]{0,8}", name.rpartition("-")[2]) is not None
-        and (is_topic(name.rpartition("-")[0]))
+        and re.fullmatch(r"0|[1-9][0-9]{0,8}", split_partition(name)[1]) is not None
+        and is_topic(split_partition(name)[0])
     )
 
 

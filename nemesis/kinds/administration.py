@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.partition_names import topic_of
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
@@ -152,7 +153,7 @@ class AlterConfig(AdministrationKind):
 
     def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
         """Choose a min.insync.replicas that may exceed the live replicas, or a harmless setting."""
-        names = sorted({partition.rpartition("-")[0] for partition in timing.partitions})
+        names = sorted({topic_of(partition) for partition in timing.partitions})
         setting = rng.choice(("min.insync.replicas=3", f"retention.ms={rng.between(1, 1_000) * 1_000_000}"))
         return {"topic": rng.choice([name for name in names if not name.startswith("__")]), "setting": setting}
 

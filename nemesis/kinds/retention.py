@@ -1,6 +1,7 @@
 """Retention that overtakes a consumer."""
 
 from fencepost.histories.event import OK
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppCommit, AppFetch, OffsetCommitAccepted
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
@@ -32,7 +33,7 @@ class Retention(Kind):
                 positions |= event.offsets
         starts = {}
         for partition, position in sorted(positions.items()):
-            if injection.fault.topic not in (None, partition.rpartition("-")[0]):
+            if injection.fault.topic not in (None, topic_of(partition)):
                 continue
             if (start := cluster.expire_records(partition, position)) is not None:
                 starts[partition] = start

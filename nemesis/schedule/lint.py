@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from fencepost.histories.durations import duration
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.suggestions import did_you_mean, nearest
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
@@ -143,7 +144,7 @@ def _unknown_log(fault: Fault, partitions: Mapping[str, int], mode: str) -> str 
     if fault.file is not None and fault.file != _METADATA_LOGS[mode]:
         named.append(("file", fault.file))
     for name, partition in named:
-        topic, _, number = partition.rpartition("-")
+        topic, number = split_partition(partition)
         if int(number if number.isdecimal() else -1) not in range(partitions.get(topic, 0)):
             besides = [_METADATA_LOGS[mode]] if name == "file" else []
             known = [f"{topic}-{number}" for topic, count in partitions.items() for number in range(count)]

@@ -5,6 +5,7 @@ of a retried request arrives. By then the change may have been applied, undone o
 from the timeouts after which the other nodes continue.
 """
 
+from fencepost.histories.partition_names import topic_of
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
@@ -135,7 +136,7 @@ def change_while_leaderless(rng: RandomSource, timing: FaultTiming, partition: s
             at_us + step_us * 7 // 2,
             None,
             {},
-            topic=partition.rpartition("-")[0],
+            topic=topic_of(partition),
             setting="min.insync.replicas=3",
         ),
     ]

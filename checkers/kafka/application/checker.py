@@ -23,6 +23,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 
 
@@ -138,7 +139,7 @@ class Application(Guarantees):
 
     def found(self, rule: Rule, damage: Damage | None, topics: Sequence[str] = ()) -> None:
         """Report a finding, or note it if `--allow` accepts it. topics: by default that of its partition."""
-        if damage is not None and self._facts.allows(rule, *topics or [str(damage.key).rpartition("-")[0]]):
+        if damage is not None and self._facts.allows(rule, *topics or [topic_of(str(damage.key))]):
             self.claim_of(rule).waive(ALLOWED.name)
             self.notes.append(f"allowed: {damage.what}")
         else:

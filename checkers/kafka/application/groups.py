@@ -8,6 +8,7 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Group
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Partition, Read, Stored
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.partition_names import topic_of
 
 #: A consumer that has gone back so often without a fault is rebalancing endlessly.
 _MOST_REREADS = 2
@@ -93,7 +94,7 @@ def _owed_topics(reader: ApplicationReader, group: Group, partitions: list[Parti
     if not committed:
         return {each.topic for each in partitions}
     attempts = (commit for commit in reader.commit_attempts if commit.key == group.name)
-    attempted = {key.rpartition("-")[0] for commit in attempts for key in commit.offsets}
+    attempted = {topic_of(key) for commit in attempts for key in commit.offsets}
     return committed.union(attempted, reader.facts.fed, *(sources for sources, _ in reader.facts.topics))
 
 

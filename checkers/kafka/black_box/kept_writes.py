@@ -30,12 +30,12 @@ from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 GRACE_US = 5_000_000
 #: The two values of a topic. Its id is not compared.

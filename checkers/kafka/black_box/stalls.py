@@ -14,12 +14,12 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.fault_windows import FOREVER_US
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 
 #: The shortest stall that is reported, and the time that the cluster gets after each fault.

@@ -32,6 +32,7 @@ from fencepost.histories.acl_patterns import covers
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 DENIAL = Rule(
     "DenialEnforced",
@@ -197,4 +198,4 @@ def needed_permissions(invocation: Event, completion: Event) -> Iterator[tuple[s
 
 
 def _on_topics(operation: str, partitions: Iterable[str]) -> Iterable[tuple[str, str, str]]:
-    return dict.fromkeys((operation, "topic", partition.rpartition("-")[0]) for partition in partitions)
+    return dict.fromkeys((operation, "topic", topic_of(partition)) for partition in partitions)

@@ -23,12 +23,12 @@ from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, nee
 from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 CONSULTED = Rule("AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11")
 

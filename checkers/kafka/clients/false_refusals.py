@@ -32,12 +32,12 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, NOT_OBSERVED, OVERTAKEN_BATCH, Cause
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import split_partition, topic_of
 
 FALSE_REFUSAL = Rule(
     "NoFalseRefusal",
@@ -156,7 +156,7 @@ class FalseRefusals(BaseChecker):
             self._moves[event.process] = event
             return
         asked = self._moves.pop(event.process)
-        topic, _, index = event.key.rpartition("-")
+        topic, index = split_partition(event.key)
         created = self._lasting(topic)
         is_known = (
             created is not None
@@ -273,7 +273,7 @@ class FalseRefusals(BaseChecker):
         return NO_CAUSE
 
     def _why_false(self, event: ev.KafkaOperation, key: str, is_late: bool) -> str | None:
-        topic, _, index = key.rpartition("-") if isinstance(event, _OnPartition) else (key, "", "0")
+        topic, index = split_partition(key) if isinstance(event, _OnPartition) else (key, "0")
         if event.error in ("TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"):
             return None if self._may_be_denied(event, topic) else "although no ACL had denied that request"
         created = self._lasting(topic) if isinstance(event, _OnPartition | _OnTopic) else None

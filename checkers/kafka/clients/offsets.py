@@ -40,6 +40,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
@@ -219,7 +220,7 @@ class ClientOffsets(BaseChecker):
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
                 for event in (
-                    *self._deletions.get(partition.rpartition("-")[0], ()),
+                    *self._deletions.get(topic_of(partition), ()),
                     *self._tombstones_of(group, epoch, partition),
                 )
             ]

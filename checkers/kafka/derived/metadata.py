@@ -36,6 +36,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 METADATA = Rule(
     "MetadataMatchesRecords",
@@ -257,7 +258,7 @@ class ZkCaches(RowChecker):
 
     def _hosted_topics(self, broker: int, changed: Collection[str]) -> list[str]:
         return [
-            name.partition("/")[0].rpartition("-")[0]
+            topic_of(name)
             for name, state in self.state.metadata.partitions.items()
             if broker in state.replicas and f"replicas/{name}" not in changed
         ]

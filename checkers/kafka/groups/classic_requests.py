@@ -30,12 +30,12 @@ from fencepost.checkers.kafka.offsets.generations import IN_USE, STALE
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.kafka.promises.decisions import DECIDED
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 _FENCING_ERRORS = ("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_INSTANCE_ID")
 

@@ -21,6 +21,7 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import split_partition
 
 _Group = ev.ConsumerGroupChanged
 
@@ -202,5 +203,5 @@ def _assignment_problem(
 
 def _by_name(partition: str) -> str:
     """Return `orders-0` for `orders@1f-0`."""
-    topic_id, _, index = partition.rpartition("-")
+    topic_id, index = split_partition(partition)
     return f"{topic_id.rpartition('@')[0]}-{index}"

@@ -39,7 +39,7 @@ from fencepost.checkers.kafka.groups.rules import CONVERGES
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.policy.causes import BUSY_APPLICATION, NOT_OBSERVED, NOT_YET_DUE, POSTPONED, Cause, Reason
 from fencepost.checkers.state.group_losses import loss_of_member
-from fencepost.checkers.state.metadata_view import key_of, topic_of
+from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -48,6 +48,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import split_partition, topic_of
 
 #: An operation that takes longer than this keeps its application from polling.
 _SLOW_US = 500_000
@@ -314,7 +315,7 @@ class Convergence(ConsumerChecker):
 
     def _is_noticed(self, partition: str, group: _Group, consumers: list[Consumer], now_us: int) -> bool:
         """Return whether the group must know the partition. A coordinator looks for it in the consumer protocol."""
-        topic, _, index = partition.rpartition("-")
+        topic, index = split_partition(partition)
         if group.is_replaced and (
             partition not in group.assigned or any(one.state and topic not in one.state.topics for one in consumers)
         ):

@@ -41,6 +41,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 #: The reasons for a snapshot that does not follow from the one before it.
 _NEW_STATE = ("load", "creation", "upgrade")
@@ -331,7 +332,7 @@ class ConsumerGroupStates(BaseChecker):
         if (group := self._groups.get((event.node, event.key))) is None:
             return
         self.compared(IN_USE)
-        topic = (event.of or "").rpartition("-")[0]
+        topic = topic_of(event.of or "")
         users = [name for name, member in group.members.items() if not topic or topic in member["topics"]]
         if users and event.error is None and not (isinstance(event, ev.OffsetDeleted) and event.why == "topic"):
             what = f"The offset of group {event.key} for {event.of}" if topic else f"Group {event.key}"

@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED, Reason
 from fencepost.checkers.state.event_index import NOW
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.histories.partition_names import topic_of
 
 _Write = ev.CommitOffsets | ev.Txn
 

@@ -21,13 +21,13 @@ from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state.group_losses import loss_of_member
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 #: (group, member id)
 _Member = tuple[str, str]

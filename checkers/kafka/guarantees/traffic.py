@@ -18,6 +18,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import ACKS_ALL
 
 
@@ -179,7 +180,7 @@ class Partition:
 
     @property
     def topic(self) -> str:
-        return self.key.rpartition("-")[0]
+        return topic_of(self.key)
 
 
 class Reader(Consumer):

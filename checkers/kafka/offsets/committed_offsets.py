@@ -37,7 +37,6 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NOT_YET_DUE
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
@@ -45,6 +44,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
 READABLE = Rule(

@@ -33,6 +33,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import KAFKA
 
 STAYS_DELETED = Rule(
@@ -138,12 +139,12 @@ class OffsetDeletions(BaseChecker):
 
     def _is_requested(self, event: ev.OffsetDeleted) -> bool:
         if event.why == "topic":
-            return bool(self.state.ledger.requests.deletions(_topic(event.of or "")))
+            return bool(self.state.ledger.requests.deletions(topic_of(event.of or "")))
         return any(deletes(invocation, event.of) for invocation in self._requests.get(event.key, ()))
 
     @handles()
     def _on_replica_stopped(self, event: ev.ReplicaStopped) -> None:
-        topic, topic_id = _topic(event.key), event.topic_id
+        topic, topic_id = topic_of(event.key), event.topic_id
         created = self.state.metadata.created.get(topic_id, event.index)
         requests = self.state.ledger.requests.deletions(topic)
         asked = [request.invoked for request in requests if request.invoked > created]
@@ -151,7 +152,7 @@ class OffsetDeletions(BaseChecker):
             return
         for place, commits in self._commits.items():
             last = commits[-1]
-            if _topic(place[1]) != topic or last.node != event.node or not created < last.index < asked[0]:
+            if topic_of(place[1]) != topic or last.node != event.node or not created < last.index < asked[0]:
                 continue
             if self.state.may_be_migrating(event.node):
                 self.skip(STAYS_DELETED, NOT_OBSERVED)
@@ -231,7 +232,3 @@ class OffsetDeletions(BaseChecker):
 def deletes(invocation: OffsetOperation, partition: str | None) -> bool:
     """Return whether a request deletes the offset of the partition; for None, the group itself."""
     return isinstance(invocation, ev.DeleteGroup) or partition in invocation.partitions
-
-
-def _topic(partition: str) -> str:
-    return partition.rpartition("-")[0]

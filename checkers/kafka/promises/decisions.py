@@ -27,6 +27,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import index_of
 
 DECIDED = Rule(
     "DecidedBeforeUsed",
@@ -142,7 +143,7 @@ class Decisions(BaseChecker):
 
     def _highest_possible(self, event: ev.ReplicaEvent, field: str) -> int:
         """Return the epoch that a partition would have after every change that was ever committed, on any branch."""
-        partition = event.topic_id, int(event.key.rpartition("-")[2])
+        partition = event.topic_id, index_of(event.key)
         records = {
             (offset, applied.digest): fields
             for applied in self.state.timeline.all(ev.MetadataApplied)

@@ -36,13 +36,14 @@ from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, Deadlin
 from fencepost.checkers.policy.causes import DELETED_TOPIC, Reason
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
-from fencepost.checkers.state.metadata_view import identity, key_of, topic_of
+from fencepost.checkers.state.metadata_view import identity, key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 CONTROLLER = timed_rule(
     "ControllerBoundedTime",

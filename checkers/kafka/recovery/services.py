@@ -25,10 +25,10 @@ from typing import NamedTuple
 from fencepost.checkers.core.routing import Consumer, Handler, handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary.operations import READ_COMMITTED
 
 WRITTEN = timed_rule("EventuallyWriteAcked", "After the faults, each partition acknowledges a write with `acks=all`.")

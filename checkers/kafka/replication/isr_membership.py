@@ -36,6 +36,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 ONE_LEADER = Rule(
     "AtMostOneLeaderPerLeaderEpoch",
@@ -272,7 +273,7 @@ class IsrMembership(BaseChecker):
         self.compared(NEVER_EMPTY)
         if after is None or after.isr or (before is not None and not before.isr):
             return
-        if not self.state.metadata.is_on(key.rpartition("-")[0], "eligible.leader.replicas.enable"):
+        if not self.state.metadata.is_on(topic_of(key), "eligible.leader.replicas.enable"):
             was = "" if before is None else f". It was {list(before.isr)} before"
             self.report(
                 NEVER_EMPTY,
@@ -285,7 +286,7 @@ class IsrMembership(BaseChecker):
     def _fenced(self, name: str, event: Event) -> None:
         view = self.state.metadata
         state = view.partitions.get(name)
-        topic = name.partition("/")[0].rpartition("-")[0]
+        topic = topic_of(name)
         kept = 0 if view.is_on(topic, "eligible.leader.replicas.enable") else 1
         if state is None or len(state.isr) <= kept:
             return

@@ -9,7 +9,6 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.failovers import setting_behind_loss
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import DEAD, State
 from fencepost.checkers.state.transaction_losses import Subject, loss_behind, over_by
@@ -19,6 +18,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 #: What the rules with a deadline rest on.
 INTACT_RECORDS_AND_CLOCKS = (*INTACT_CLOCKS, Assumption.RECORDS)

@@ -10,6 +10,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.partition_names import topic_of
 
 #: The reasons for a state that takes the id from its producer.
 _TAKES_ID = ("init", "fence", "timeout", "expired")
@@ -155,7 +156,7 @@ def _forgotten_verification(shared: SharedState, transaction: Transaction, expir
     completion = transaction.completion
     for expiry in shared.timeline.later(transaction.invocation.index, ev.VerificationExpired):
         if completion.fatal:
-            is_refused = bool(completion.offsets) and expiry.key.rpartition("-")[0] == OFFSETS_TOPIC
+            is_refused = bool(completion.offsets) and topic_of(expiry.key) == OFFSETS_TOPIC
         else:
             is_refused = expiry.key in _unwritten(transaction)
         if is_refused and expiry.producer == completion.producer_id and expiry.age_us >= expiration_us:

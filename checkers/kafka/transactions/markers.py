@@ -33,7 +33,6 @@ from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.kafka.transactions.disturbances import overtaking_after_expiry
 from fencepost.checkers.policy.causes import DELETED_TOPIC, PRODUCER_EXPIRED, Cause
-from fencepost.checkers.state.metadata_view import topic_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import (
     COMMIT,
@@ -47,6 +46,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, FAIL, OK
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 DECISION = Rule(
     "DecisionIsFinal",

@@ -9,12 +9,13 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from fencepost.harness.analysis.causes.trace import START, Message, Trace
-from fencepost.harness.analysis.past import ROUTINE, Past, is_partition, record_partition
+from fencepost.harness.analysis.past import ROUTINE, Past, record_partition
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.partition_names import is_partition
 from fencepost.histories.plurals import count
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.data import FetchRequest, FollowerFetchRequest

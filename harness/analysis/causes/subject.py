@@ -8,7 +8,6 @@ from fencepost.harness.analysis.past import (
     Past,
     broker_of,
     fault_nodes,
-    is_partition,
     producer_of,
     record_partition,
     record_topic,
@@ -18,6 +17,7 @@ from fencepost.harness.analysis.past import (
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.partition_names import is_partition, topic_of
 from fencepost.histories.vocabulary import SECTIONS
 
 _SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
@@ -81,8 +81,7 @@ class Subject:
         self.partitions = [key for key in self.keys if _has_replicas(past, key)]
         self.has_coordinator = any(past.all(*_COORDINATED, key=key) for key in self.keys)
         self.topics = {
-            key.rpartition("-")[0] if is_partition(key) and not past.all(*_COORDINATED, key=key) else key
-            for key in self.keys
+            topic_of(key) if is_partition(key) and not past.all(*_COORDINATED, key=key) else key for key in self.keys
         }
         message = re.split("Faults elsewhere|No fault|All faults", message)[0]
         named = [violation.get("node"), *map(int, _NODE.findall(message)), *(one.node for one in self.evidence)]

@@ -6,6 +6,7 @@ from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.analysis.past import CONTEXT, Past, Remark
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, OK, Event
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 
 
@@ -40,10 +41,10 @@ def _output_before(past: Past, commit: ev.AppCommit, fetch: ev.AppFetch, offset:
         sink
         for inputs, outputs in Facts.of(past.header).pipelines
         for sink in outputs.split(",")
-        if fetch.key.rpartition("-")[0] in inputs.split(",")
+        if topic_of(fetch.key) in inputs.split(",")
     }
     sent = (one for one in past.later(fetch.index, ev.AppProduce) if one.index < commit.index and one.type == OK)
-    records = sum(one.count_ for one in sent if one.instance == commit.instance and one.key.rpartition("-")[0] in sinks)
+    records = sum(one.count_ for one in sent if one.instance == commit.instance and topic_of(one.key) in sinks)
     tried = "attempt to commit" if commit.type == INFO else "commit"
     output = count(records, "acknowledged output record") if records else "no acknowledged output"
     first = f"this was the first {tried} past offset {offset} of {fetch.key}"

@@ -27,6 +27,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 CONTROLLER, LEADER, WRITES, COORDINATOR = SERVICES = ("controller", "leader", "writes", "coordinator")
 SHORTEST_US = 20_000
@@ -154,7 +155,7 @@ class _Observer:
         elif isinstance(event, ev.KeyedObservation):
             self._role_changed(event)
         elif event.type == INVOKE:  # A topic that a client asked to delete has no outages.
-            for name in [name for name in self._partitions if name.rpartition("-")[0] == event.key]:
+            for name in [name for name in self._partitions if topic_of(name) == event.key]:
                 self._forget(name)
 
     def _process_changed(self, event: ev.Observation) -> None:
@@ -295,7 +296,7 @@ class _Observer:
         if any(member != partition.led and self._reach.runs(member) for member in partition.latest.isr):
             return self._session_timeout
         if len(_assignment(partition.latest)[0]) == 1:
-            offsets = name.rpartition("-")[0] == OFFSETS_TOPIC
+            offsets = topic_of(name) == OFFSETS_TOPIC
             default = "offsets.topic.replication.factor" if offsets else "default.replication.factor"
             # The topic may have been created with its own factor, or reassigned.
             return default if str(self._properties.get(default, 1)) == "1" else "replication.factor"

@@ -21,6 +21,7 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.spec import Topic
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.suggestions import nearest
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.protocol.records import RecordBatch
@@ -159,7 +160,7 @@ def topics_of(execution: WireExecution) -> list[Topic]:
 def why_unknown(server: ClusterServer, course: Course, topic: str) -> str | None:
     """Return why the topic's name looks misspelt: it has never existed, and no pipeline has it."""
     with server.locked() as execution:
-        known = {partition.rpartition("-")[0] for partition in partitions_so_far(execution)}
+        known = {topic_of(partition) for partition in partitions_so_far(execution)}
         known.update(*(broker.image.topics for broker in execution.cluster.running_brokers().values()))
     known.update(course.expected.topics)
     if topic in known:

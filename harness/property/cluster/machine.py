@@ -51,6 +51,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.workload import membership
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, Event
+from fencepost.histories.partition_names import split_partition
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.schedule.reading import fault_from_data
@@ -152,7 +153,7 @@ class ClusterMachine(RuleBasedStateMachine):
         idempotent: bool = False,
     ) -> None:
         """A client writes `count` records to a partition. acks: "all" (or -1), 1 or 0."""
-        topic, _, index = partition.rpartition("-")
+        topic, index = split_partition(partition)
         self.operate(
             "produce",
             client,

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import (
     OWN_CLIENT_ID,
     AppAssignment,
@@ -27,8 +28,8 @@ class Unread(NamedTuple):
 def unread_topics(events: Sequence[Event]) -> Unread:
     """An empty topic is only noted, if the application has got records from another."""
     requests = [one for one in events if isinstance(one, AppRequest) and one.client_id != OWN_CLIENT_ID]
-    read = {_topic(one.key) for one in requests if isinstance(one, AppFetch)}
-    written = {_topic(one.key) for one in events if isinstance(one, AppProduce) and one.type == OK}
+    read = {topic_of(one.key) for one in requests if isinstance(one, AppFetch)}
+    written = {topic_of(one.key) for one in events if isinstance(one, AppProduce) and one.type == OK}
     unread = Unread([], [])
     for topic in sorted({topic for one in requests for topic in _wanted(one)} - read):
         what = f"the application subscribed to {topic} but received"
@@ -47,9 +48,5 @@ def _wanted(request: AppRequest) -> Sequence[str]:
     if isinstance(request, AppJoin):
         return request.topics
     if isinstance(request, AppAssignment):
-        return list(map(_topic, request.partitions))
-    return [_topic(request.key)] if isinstance(request, AppWait) else []
-
-
-def _topic(partition: str) -> str:
-    return partition.rpartition("-")[0]
+        return list(map(topic_of, request.partitions))
+    return [topic_of(request.key)] if isinstance(request, AppWait) else []

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.partition_names import split_partition
 from fencepost.model.configuration.known import known_names
 from fencepost.nemesis.core.spellings import stored_times
 from fencepost.nemesis.core.targets import is_partition, is_topic
@@ -114,7 +115,7 @@ TOPIC_PROPERTY = text("the name of a topic's property, such as retention.ms", la
 
 def _partition(value: Any) -> list[Any]:
     if is_partition(value):
-        topic, _, index = value.rpartition("-")
+        topic, index = split_partition(value)
         return [topic, int(index)]
     return _row(value, (TOPIC, INDEX))
 

@@ -26,6 +26,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from fencepost.histories.event import FAIL, INFO, OK
+from fencepost.histories.partition_names import split_partition
 from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.consumer import Consumer
 from fencepost.model.client.operation import Operation
@@ -262,7 +263,7 @@ class TransactionalApplication:
             if membership != transaction.membership:
                 transaction.membership, transaction.offsets = membership, {}
             for name, polled in records.items():
-                topic, _, index = name.rpartition("-")
+                topic, index = split_partition(name)
                 tp = topic, int(index)
                 transaction.offsets[tp] = polled[-1][0] + 1, transaction.consumer.read_epochs.read_in(tp)
                 if "output" in transaction.operation.data:

@@ -10,6 +10,7 @@ from kafka.structs import OffsetAndMetadata
 
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
+from fencepost.histories.partition_names import split_partition
 from fencepost.model.protocol import errors
 
 _POLL_MS, _POLL_INTERVAL_S = 500, 0.005
@@ -157,5 +158,5 @@ def name(place: TopicPartition) -> str:
 
 def parse_partition(partition: str) -> TopicPartition:
     """Parse a name such as "orders-0"."""
-    topic, _, index = partition.rpartition("-")
+    topic, index = split_partition(partition)
     return TopicPartition(topic, int(index))
