@@ -104,7 +104,9 @@ class BouncedBrokers:
             return
         key = (change.partition, before.leader_epoch, before.partition_epoch)
         for node in after.isr:
-            for fault in partition.replica(node).outstanding if node not in before.isr else ():
+            if node in before.isr:
+                continue
+            for fault in partition.replica(node).outstanding:
                 for proposal in self._proposals.get(key, ()):
                     if proposal.index < fault.event or node in proposal.isr:
                         fault.unseen = "it rejoined the ISR because of a fetch from before the fault"

@@ -37,9 +37,10 @@ def _loss(header: Header, state: SharedState, group: str, since: Event, is_hit: 
     """The response of a former coordinator can arrive until the client's request times out."""
     home = state.ledger.named.get(state.metadata.home(OFFSETS_TOPIC, group))
     since_us = since.time_us - header.recovery_us.get("clients", 0)
-    for loss in home.losses() if home is not None else ():
-        if loss.start.event.time_us >= since_us and any(is_hit(entry.record) for entry in loss.entries):
-            return loss.consequence()
+    if home is not None:
+        for loss in home.losses():
+            if loss.start.event.time_us >= since_us and any(is_hit(entry.record) for entry in loss.entries):
+                return loss.consequence()
     return NO_CAUSE
 
 

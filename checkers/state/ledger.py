@@ -135,7 +135,14 @@ class Ledger(ReplicaState):
         isr, log.high_watermark = tuple(event.isr), event.high_watermark
         min_isr = 1 if event.min_isr is None else event.min_isr
         leader = partition.leaders[log.node] = LeaderView(
-            log.node, event.leader_epoch, event.index, event.partition_epoch, isr, isr, min_isr, event.high_watermark
+            node=log.node,
+            epoch=event.leader_epoch,
+            event=event.index,
+            partition_epoch=event.partition_epoch,
+            isr=isr,
+            maximal=isr,
+            min_isr=min_isr,
+            high_watermark=event.high_watermark,
         )
         leader.known_epoch = event.partition_epoch
         partition.min_isr = self.required_isr_size(partition, leader)
@@ -301,9 +308,10 @@ class Ledger(ReplicaState):
             if partition is None:
                 continue
             before, after = change.before, change.after
-            for node in () if before is None else (*before.isr, *before.eligible_leader_replicas):
-                if after is None or not after.may_elect(node):
-                    _end_exemption(partition, node)
+            if before is not None:
+                for node in (*before.isr, *before.eligible_leader_replicas):
+                    if after is None or not after.may_elect(node):
+                        _end_exemption(partition, node)
             if self.bounced_brokers is not None:
                 self.bounced_brokers.take_change(change, partition)
             if partition.pending:

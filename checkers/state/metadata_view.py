@@ -77,16 +77,16 @@ def partition_after(before: PartitionMetadata | None, kind: str, fields: RecordF
     else:
         leader_epoch, partition_epoch = before.leader_epoch + 1, before.partition_epoch + 1
     return PartitionMetadata(
-        _merged(fields.get("replicas"), before.replicas),
-        _merged(fields.get("isr"), before.isr),
-        leader,
-        leader_epoch,
-        partition_epoch,
-        _merged(fields.get("eligible_leader_replicas"), before.eligible_leader_replicas),
-        _merged(fields.get("last_known_elr"), before.last_known_elr),
-        _merged(fields.get("adding_replicas"), before.adding),
-        _merged(fields.get("removing_replicas"), before.removing),
-        fields["topic_id"],
+        replicas=_merged(fields.get("replicas"), before.replicas),
+        isr=_merged(fields.get("isr"), before.isr),
+        leader=leader,
+        leader_epoch=leader_epoch,
+        partition_epoch=partition_epoch,
+        eligible_leader_replicas=_merged(fields.get("eligible_leader_replicas"), before.eligible_leader_replicas),
+        last_known_elr=_merged(fields.get("last_known_elr"), before.last_known_elr),
+        adding=_merged(fields.get("adding_replicas"), before.adding),
+        removing=_merged(fields.get("removing_replicas"), before.removing),
+        topic_id=fields["topic_id"],
     )
 
 
@@ -367,8 +367,9 @@ class MetadataView(Consumer):
 
     def _set(self, partition: str, after: PartitionMetadata | None) -> None:
         before = self.partitions.get(partition)
-        for broker in before.isr if before is not None else ():
-            self._listed.get(broker, {}).pop(partition, None)
+        if before is not None:
+            for broker in before.isr:
+                self._listed.get(broker, {}).pop(partition, None)
         if after is None:
             self.partitions.pop(partition, None)
             return

@@ -92,7 +92,16 @@ class ReplicaState(Consumer):
         listing = [leader for leader in partition.leaders.values() if leader.lists(node)]
         lost, is_member = tuple(log.cut(event.from_offset)), self._is_member(partition, node)
         incarnation = self._incarnations.get(node)
-        fault = DiskFault(node, log.end, lost, incarnation, event.index, event.time_us, is_member, is_member)
+        fault = DiskFault(
+            node=node,
+            from_offset=log.end,
+            entries=lost,
+            incarnation=incarnation,
+            event=event.index,
+            time_us=event.time_us,
+            was_in_isr=is_member,
+            exempt_in_committed_isr=is_member,
+        )
         log.faults.append(fault)
         log.outstanding.append(fault)
         if self.bounced_brokers is not None:
@@ -148,13 +157,14 @@ class ReplicaState(Consumer):
         count = event.count_
         if count is not None:
             entries += self._batch_after(last, count, event)
-        for record in event.records_ if count is None else ():
-            known = last.children.get((epoch, record))
-            if known is None:
-                known = last.child(epoch, record)
-                self._written.setdefault((partition.key, record), []).append((partition, known))
-            entries.append(known)
-            last = known
+        if count is None:
+            for record in event.records_:
+                known = last.children.get((epoch, record))
+                if known is None:
+                    known = last.child(epoch, record)
+                    self._written.setdefault((partition.key, record), []).append((partition, known))
+                entries.append(known)
+                last = known
         if log.outstanding:
             for fault in log.outstanding:
                 fault.note_refetched(entries)

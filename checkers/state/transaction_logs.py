@@ -157,8 +157,9 @@ class TransactionLogs(Consumer):
             previous = self.appended[entry] = Appended(partition, entry, event, previous)
             known.append(previous)
             self._unreplicated.setdefault(event.key, []).append(previous)
-            for record in () if previous.verdict is None else previous.open_records():
-                record.ended_by.append(previous)
+            if previous.verdict is not None:
+                for record in previous.open_records():
+                    record.ended_by.append(previous)
 
     @handles()
     def _take_state(self, event: ev.TxnStateWritten) -> None:

@@ -87,9 +87,10 @@ def loss_behind(state: SharedState, subject: Subject) -> Cause | None:
     homes = (states[each][0].partition.key if each in states else TRANSACTIONS_TOPIC for each in subject.ids)
     involved = {*subject.partitions(state), *homes}
     for partition in state.ledger.partitions.values():
-        for loss in partition.losses() if partition.key in involved or partition.topic in involved else ():
-            if loss.start.event.index < subject.shown_by and _has_hit(state, subject, partition, loss):
-                return loss.consequence()
+        if partition.key in involved or partition.topic in involved:
+            for loss in partition.losses():
+                if loss.start.event.index < subject.shown_by and _has_hit(state, subject, partition, loss):
+                    return loss.consequence()
     return None
 
 

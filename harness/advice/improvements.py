@@ -62,7 +62,8 @@ class Search:
             after = self._try([*applied, *_flat(waiting), *candidate], names)
             better = {name: row for name, row in after.items() if _is_better(row, state[name])}
             if not better:
-                waiting += [candidate] * (not is_for_duplicates)
+                if not is_for_duplicates:
+                    waiting.append(candidate)
                 continue
             with_it = needed(waiting, partial(self._reaches, applied, candidate, better))
             waiting = [other for other in waiting if other not in with_it]

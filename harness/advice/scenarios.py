@@ -134,7 +134,9 @@ def _log_directories(layout: Layout) -> Iterator[Entry]:
         OFFSETS_PARTITION: layout.offsets,
         0: layout.replicas,
     }
-    for directory, replicas in holders.items() if layout.log_dirs > 1 else ():
+    if layout.log_dirs < 2:
+        return
+    for directory, replicas in holders.items():
         for position in replicas[:2]:
             yield Entry(
                 "log-dir",
@@ -214,7 +216,9 @@ def _everywhere(layout: Layout) -> Iterator[Entry]:
     yield Entry("rolling-restart", Scenario((), active, _hits((*layout.dedicated, *brokers)), is_rolling=True), True)
     for down in dict.fromkeys((tuple(brokers), (*layout.dedicated, *brokers))):
         yield Entry("power-everywhere", Scenario(_hits(down, POWER), active), len(down) == layout.brokers)
-    for kind in (STOP, CRASH) if layout.brokers > 1 else ():
+    if layout.brokers < 2:
+        return
+    for kind in (STOP, CRASH):
         yield Entry("full-restart", Scenario((Hit(kind, LEADER),), active, _hits(brokers[1:], kind), False), True)
         yield Entry(
             "last-replica-power", Scenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), False), True

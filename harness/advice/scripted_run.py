@@ -102,7 +102,7 @@ class ScriptedRun:
         for hit in scenario.earlier:
             if scenario.is_rolling:
                 # Clients learn of new leaders only from an error.
-                for client in (FIRST, SECOND, *[CONSUMER] * self._has_groups):
+                for client in (FIRST, SECOND, *([CONSUMER] if self._has_groups else [])):
                     self._clients.serves(client, self._waits.resume_us)
             self._fail([hit], losing_power)
             if scenario.is_rolling:
@@ -277,9 +277,10 @@ class ScriptedRun:
             or any(name.startswith("flush.") for name in self._spec.topic_config)
         )
         attempts = range(_BETWEEN_FLUSHES * flushes)
-        for _ in attempts if self._has_groups else ():
-            if copies.commit_record in copies.only_in_page_cache(broker) or not self._clients.commit():
-                break
+        if self._has_groups:
+            for _ in attempts:
+                if copies.commit_record in copies.only_in_page_cache(broker) or not self._clients.commit():
+                    break
         if flushes and self._has_groups:
             # The commits have given the followers time to fetch.
             driver.sleep(10 * self._hop_us)

@@ -116,8 +116,10 @@ def coverage(events: Iterable[Event]) -> Coverage:
                 isinstance(event, ev.LeaderSeen)
                 and event.leader_epoch >= (before := seen.get(event.key, event)).leader_epoch
             ):
-                reached.leader_changes += event.leader_epoch > before.leader_epoch
-                reached.isr_changes += event.isr != before.isr
+                if event.leader_epoch > before.leader_epoch:
+                    reached.leader_changes += 1
+                if event.isr != before.isr:
+                    reached.isr_changes += 1
                 seen[event.key] = event
         elif event.process is not None and event.type != INVOKE:
             _count(reached.operations, f"{event.f} {event.type}")

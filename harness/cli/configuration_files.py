@@ -201,14 +201,14 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
     description.release = options.get("kafka_version") or description.release
     old_consumers, consumers = consumer_options(options)
     configuration = Configuration(
-        read(GivenCluster, _read_brokers, options, description, mode),
-        read(GivenZooKeeper, _read_ensemble, options.get("zookeeper_properties"), description, mode),
-        read(GivenProperties, read_topic_properties, named(options, "topic_config")),
-        read(GivenProperties, read_old_consumer_properties, old_consumers),
-        read(GivenProperties, _read_client, options, "producer", named(options, "producer_property"), mode),
-        read(GivenProperties, _read_client, options, "consumer", consumers, mode),
-        description.nodes[0][0] if description.nodes else "options",
-        description,
+        cluster=read(GivenCluster, _read_brokers, options, description, mode),
+        ensemble=read(GivenZooKeeper, _read_ensemble, options.get("zookeeper_properties"), description, mode),
+        topics=read(GivenProperties, read_topic_properties, named(options, "topic_config")),
+        old_consumers=read(GivenProperties, read_old_consumer_properties, old_consumers),
+        producers=read(GivenProperties, _read_client, options, "producer", named(options, "producer_property"), mode),
+        consumers=read(GivenProperties, _read_client, options, "consumer", consumers, mode),
+        source=description.nodes[0][0] if description.nodes else "options",
+        description=description,
     )
     if wrong:
         raise PropertyError(*dict.fromkeys(wrong))

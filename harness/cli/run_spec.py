@@ -186,15 +186,17 @@ def _run_options(spec: RunSpec, configuration: Configuration, options: dict[str,
     }
     reset = consumers.items["auto.offset.reset"].value.lower() if "auto.offset.reset" in consumers.items else "latest"
     return RunOptions(
-        spec,
-        configuration.without_effect,
-        deciding,
-        brokers.plugins,
-        tuple(topic for topic in description.topics if topic.name not in INTERNAL_TOPICS),
-        weak_partitions(description.topics, real_racks(description), int(spec.properties.get(MIN_ISR, "1"))),
-        description.release,
-        None if options["consumer_properties"] is None else reset,
-        tuple(dict.fromkeys([*description.notes, *configuration.remarks])),
+        spec=spec,
+        not_modelled=configuration.without_effect,
+        may_decide=deciding,
+        plugins=brokers.plugins,
+        topics=tuple(topic for topic in description.topics if topic.name not in INTERNAL_TOPICS),
+        weak_partitions=weak_partitions(
+            description.topics, real_racks(description), int(spec.properties.get(MIN_ISR, "1"))
+        ),
+        release=description.release,
+        auto_offset_reset=None if options["consumer_properties"] is None else reset,
+        notes=tuple(dict.fromkeys([*description.notes, *configuration.remarks])),
         is_ephemeral=description.is_ephemeral,
         configuration=configuration,
     )
@@ -239,7 +241,7 @@ def _with_schedule(
             spec, data, source, has_seed=has_seed, has_duration=has_duration, has_cluster=has_cluster
         )
         is_other = version not in (None, str(config_of(spec).kafka.transaction_version))
-        return spec, [*notes, *[another_run(source, "--transaction-version")] * is_other]
+        return spec, [*notes, *([another_run(source, "--transaction-version")] if is_other else [])]
     if is_generated(schedule.faults) and not own_fields(data):
         generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not describes)
         return with_generated_faults(_with_transaction_version(generating, version, None), schedule.faults, source)

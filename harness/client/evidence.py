@@ -111,7 +111,14 @@ class Evidence:
         position = bisect_right(self._events, time_us, key=lambda event: event.time_us) - 1
         kind = "fault" if events and self._events[events[0]].type == FAULT else "event"
         return Step(
-            time_us, node, kind, words if kind == "fault" else f"{seconds(time_us)} {words}", [], events, position, None
+            time_us=time_us,
+            node=node,
+            kind=kind,
+            words=words if kind == "fault" else f"{seconds(time_us)} {words}",
+            remarks=[],
+            events=events,
+            position=position,
+            message=None,
         )
 
     def _with_record(self, own: list[Exchange], involved: list[Event], key: str) -> list[Exchange]:
@@ -182,15 +189,15 @@ def _summary(group: list[Exchange], partition: str | None) -> Summary:
     is_own = first.errors != [CLOSED] and any(isinstance(one, AppProduce) for one in events)
     errors = list(dict.fromkeys(one.error for one in events if one.error)) if is_own else first.errors
     return Summary(
-        first.session.instance,
-        first.session.broker_id,
-        first.api,
-        first.version,
-        request,
-        "no response" if first.ended_us is None else "; ".join([*errors, *results]) or "ok",
-        [one.sent_us for one in group],
-        first.ended_us,
-        [one.index for one in events],
+        instance=first.session.instance,
+        broker=first.session.broker_id,
+        api=first.api,
+        version=first.version,
+        request=request,
+        response="no response" if first.ended_us is None else "; ".join([*errors, *results]) or "ok",
+        sent_us=[one.sent_us for one in group],
+        answered_us=first.ended_us,
+        events=[one.index for one in events],
     )
 
 

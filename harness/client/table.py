@@ -64,7 +64,18 @@ class Table:
             compared = sum(run["compared"].get(rule.name, 0) for run in known)
             reason = known[0]["not_applicable"].get(rule.name) if known else None
             result = VIOLATED if violated else HELD if held else NOT_APPLICABLE if reason else NOT_CHECKED
-            self.rows.append(Row(role.value, rule.name, title, result, held, violated, compared, reason))
+            self.rows.append(
+                Row(
+                    role=role.value,
+                    rule=rule.name,
+                    guarantee=title,
+                    result=result,
+                    held=held,
+                    violated=violated,
+                    compared=compared,
+                    reason=reason,
+                )
+            )
 
     def to_data(self) -> dict[str, Any]:
         """Return the fields of `--json`."""
@@ -79,9 +90,10 @@ class Table:
         for role, group in groupby(self.rows, lambda row: row.role):
             rows = list(group)
             screen.listed(role, [_role_words(rows)], Rank.OTHER_OUTCOMES if has_failed else Rank.ALWAYS)
-            for row in rows if screen.verbose else ():
-                about = f"    {row.guarantee:<{titles}}  {row.rule:<{rules}}  "
-                screen.heading(about, (row.words, _STYLES[row.result]), hang=6)
+            if screen.verbose:
+                for row in rows:
+                    about = f"    {row.guarantee:<{titles}}  {row.rule:<{rules}}  "
+                    screen.heading(about, (row.words, _STYLES[row.result]), hang=6)
         if reasons := dict.fromkeys(row.reason for row in self.rows if row.reason):
             screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], Rank.NOTE)
 

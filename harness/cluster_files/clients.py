@@ -60,9 +60,10 @@ def _check_scope(properties: Sequence[Property], scope: str, path: Path) -> None
     javas = {librdkafka.RENAMED.get(name, name) for name in names}
     if javas & _TYPICAL[other] and not javas & known_names(scope) - known_names(other):
         raise PropertyError(f"{path}: this seems to be the properties of a {other}; give it with --{other}-properties")
-    for item in properties if scope == "producer" and "acks" not in javas else ():
-        if re.search(r"(^|[._-])acks$", item.name, re.IGNORECASE) and item.name not in librdkafka.OWN_NAMES:
-            raise PropertyError(f"{item.origin}: {item.name}: a producer ignores this name; write acks")
+    if scope == "producer" and "acks" not in javas:
+        for item in properties:
+            if re.search(r"(^|[._-])acks$", item.name, re.IGNORECASE) and item.name not in librdkafka.OWN_NAMES:
+                raise PropertyError(f"{item.origin}: {item.name}: a producer ignores this name; write acks")
 
 
 def _library(properties: Sequence[Property], scope: str, path: Path, notes: list[str]) -> str:

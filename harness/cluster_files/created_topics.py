@@ -35,7 +35,8 @@ def created_topics(service: Service) -> Iterator[Topic]:
             yield Topic(name, settings=((COMPUTED_OPTIONS, "true"),), origin=service.origin)
             continue
         settings = [Property(value.partition("=")[0], value.partition("=")[2], service.origin) for value in configs]
-        settings += [Property(PLACEMENT_OF_TOPIC, "true", service.origin)] * ("--replica-placement" in arguments)
+        if "--replica-placement" in arguments:
+            settings.append(Property(PLACEMENT_OF_TOPIC, "true", service.origin))
         yield Topic(name, _number(options.get("partitions")), copies, topic_settings(settings), origin=service.origin)
 
 

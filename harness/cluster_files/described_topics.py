@@ -138,7 +138,7 @@ def _partition(fields: dict[str, str], origin: str) -> Partition:
 def _topic(name: str, seen: _Seen) -> Topic:
     """The tool takes ReplicationFactor from the first partition, so it counts only if partitions are not all shown."""
     placement = tuple(seen.partitions[number] for number in sorted(seen.partitions))
-    observers = ((OBSERVERS, "true"),) * seen.has_observers
+    observers = ((OBSERVERS, "true"),) if seen.has_observers else ()
     if not seen.fields:
         return Topic(name, None, usual_replicas(placement), observers, placement, seen.origin)
     partitions = _numbers(seen.fields, "PartitionCount", seen.origin, 1, 1)[0]

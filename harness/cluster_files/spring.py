@@ -89,12 +89,15 @@ def read_spring(path: Path, scope: str, profiles: Sequence[str], notes: list[str
         else:
             unused.append(name)
     properties = [item for layer in layers for item in layer]
-    for item in settings.values() if scope == "producer" and all(one.name != "acks" for one in properties) else ():
-        if re.search(r"[._-]acks$", item.name, re.IGNORECASE) and not re.search("consumer|streams|admin", item.name):
-            raise PropertyError(
-                f"{item.origin}: {item.name}: Spring does not hand this to its producers; if your code "
-                "does, write it as spring.kafka.producer.acks"
-            )
+    if scope == "producer" and all(one.name != "acks" for one in properties):
+        for item in settings.values():
+            if re.search(r"[._-]acks$", item.name, re.IGNORECASE) and not re.search(
+                "consumer|streams|admin", item.name
+            ):
+                raise PropertyError(
+                    f"{item.origin}: {item.name}: Spring does not hand this to its producers; if your code "
+                    "does, write it as spring.kafka.producer.acks"
+                )
     return properties, unused
 
 
@@ -152,11 +155,12 @@ def _active(path: Path, given: Sequence[str], notes: list[str]) -> _Document:
     ]
     documents += [document for file in beside for document in _documents(file)]
     conditions = [condition for document in documents if (condition := _condition(document)) is not None]
-    for profile in profiles if given else ():
-        if not any(profile in re.findall(r"[\w.-]+", condition.value) for condition in conditions) and not any(
-            file.stem == f"{path.stem}-{profile}" for file in beside
-        ):
-            raise PropertyError(f"--spring-profile {profile}: {path} has no document for it, and no file beside it")
+    if given:
+        for profile in profiles:
+            if not any(profile in re.findall(r"[\w.-]+", condition.value) for condition in conditions) and not any(
+                file.stem == f"{path.stem}-{profile}" for file in beside
+            ):
+                raise PropertyError(f"--spring-profile {profile}: {path} has no document for it, and no file beside it")
     settings: _Document = {}
     skipped = []
     for document in documents:
@@ -214,7 +218,9 @@ def _documents(path: Path) -> list[_Document]:
 
 
 def _flattened(value: Any, prefix: str) -> Iterator[Property]:
-    for key, inner in value.items() if isinstance(value, dict) else ():
+    if not isinstance(value, dict):
+        return
+    for key, inner in value.items():
         name = f"{prefix}{'.' if prefix and not key.startswith('[') else ''}{key}"
         if isinstance(inner, dict):
             yield from _flattened(inner, name)

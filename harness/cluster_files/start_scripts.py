@@ -53,7 +53,7 @@ def script_settings(scripts: Sequence[Text], variables: Sequence[Property]) -> t
 def _lines(scripts: Sequence[Text]) -> Iterator[tuple[str, str]]:
     for script in scripts:
         # A block begins in the line after its key.
-        for number, line in enumerate(script.split("\n"), script.line + ("\n" in script)):
+        for number, line in enumerate(script.split("\n"), script.line + (1 if "\n" in script else 0)):
             for command in re.split(r"&&|;", COMMENT.sub("", line)) if _OF_A_TOOL.search(line) else [line]:
                 if not _OF_A_TOOL.search(command):
                     yield COMMENT.sub("", command), f"{script.source} line {number}"

@@ -56,7 +56,20 @@ class ListeningRecorder(Recorder):
     ) -> None:
         listener = self.listeners.get(CLASSES.get(f, Event))
         if listener is not None:
-            listener(Event(0, time_us, OBSERVE, f, None, node, key, value, error, epochs))
+            listener(
+                Event(
+                    index=0,
+                    time_us=time_us,
+                    type=OBSERVE,
+                    f=f,
+                    process=None,
+                    node=node,
+                    key=key,
+                    value=value,
+                    error=error,
+                    epochs=epochs,
+                )
+            )
 
 
 class Probe(Node):

@@ -100,17 +100,17 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         )
     nodes = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     return ClusterUnderTest(
-        spec.mode,
-        release_of(spec),
-        nodes,
-        is_own,
-        SHORTENED_BY if spec.profile == SHORTENED else 1,
-        tuple(settings),
-        tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)),
-        tuple(drawn),
-        spec.draws_cluster,
-        spec.shape.rack_members(),
-        tuple(
+        mode=spec.mode,
+        release=release_of(spec),
+        nodes=nodes,
+        is_own=is_own,
+        times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
+        settings=tuple(settings),
+        surprises=tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)),
+        drawn=tuple(drawn),
+        varies=spec.draws_cluster,
+        racks=spec.shape.rack_members(),
+        consumers=tuple(
             f"{name}={value}"
             for name, value in spec.consumer_properties.items()
             if name in _CONSUMER_SETTINGS and spec.sources.get(name) != GENERATED

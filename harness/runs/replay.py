@@ -181,20 +181,21 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS, again: Ru
         stored = _line(history.events, difference)
         replayed = _line(events, difference)
     broken = next((violation.get("events") for violation in results.get("violations", [])), None)
+    breaking = [event for event in history.events if isinstance(broken, list) and event.index in broken]
     return Replay(
-        spec,
-        len(events),
-        digest(events) if refused is None else None,
-        history.digest,
-        difference,
-        stored,
-        replayed,
-        tuple(history.notes),
-        model,
-        refused,
-        results,
-        history.header,
-        [event for event in history.events if isinstance(broken, list) and event.index in broken][-LAST_EVENTS:],
+        spec=spec,
+        events=len(events),
+        digest=digest(events) if refused is None else None,
+        stored_digest=history.digest,
+        difference=difference,
+        stored=stored,
+        replayed=replayed,
+        notes=tuple(history.notes),
+        model=model,
+        refused=refused,
+        results=results,
+        header=history.header,
+        breaking=breaking[-LAST_EVENTS:],
     )
 
 

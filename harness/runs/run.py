@@ -377,7 +377,8 @@ def verdict_report(
     for place, violation in enumerate(violations):
         earlier = keys.setdefault(violation["rule"], [])
         is_new = violation["key"] not in earlier and len(earlier) < _EXPLAINED_PER_RULE
-        earlier += [violation["key"]] * is_new
+        if is_new:
+            earlier.append(violation["key"])
         if place not in explained:
             explained[place] = step_fields(causes.steps(violation) if is_new else [])
         violation.update(explained[place])

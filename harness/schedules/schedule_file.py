@@ -89,7 +89,9 @@ def read_workload(written: Any, where: str, clients: int | None = None) -> list[
 def check_field_names(data: Any, where: str) -> None:
     """Raise InputError for a misspelt field, or a setting that would have no effect. Other fields are comments."""
     is_hand_written = isinstance(data, dict) and not is_spec(data) and "target" not in data
-    for name, value in data.items() if isinstance(data, dict) else ():
+    if not isinstance(data, dict):
+        return
+    for name, value in data.items():
         if is_hand_written and name not in (*_FIELDS, "faults"):
             _check_comment(name, value, where)
         for meant in nearest(name, _FIELDS):

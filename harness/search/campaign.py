@@ -106,15 +106,17 @@ class _Search:
         journal = self.campaign.journal
         assert journal is not None
         earlier = journal.earlier()
-        for outcome in journals.read_journal(earlier[0]) if earlier else ():
-            is_missing = outcome.run_directory is not None and not Path(outcome.run_directory).is_dir()
-            has_died = any(gap.kind == GapKind.WORKER_DIED for gap in outcome.gaps)
-            if outcome.seed != self._next_seed or has_died or is_missing:
-                break
-            self._take(outcome)
+        if earlier:
+            for outcome in journals.read_journal(earlier[0]):
+                is_missing = outcome.run_directory is not None and not Path(outcome.run_directory).is_dir()
+                has_died = any(gap.kind == GapKind.WORKER_DIED for gap in outcome.gaps)
+                if outcome.seed != self._next_seed or has_died or is_missing:
+                    break
+                self._take(outcome)
         self.campaign.resumed = self.campaign.done
-        for path in earlier if journal.error is None else ():
-            journals.delete(path)
+        if journal.error is None:
+            for path in earlier:
+                journals.delete(path)
 
     def run(self, pool: TaskPool, progress: Progress) -> None:
         """Run the remaining seeds."""
@@ -183,15 +185,17 @@ class _Search:
     def finish(self) -> None:
         """Count the results beyond a gap, so that no failure is lost, and store the summary."""
         campaign, journal = self.campaign, self.campaign.journal
-        for seed in () if self._is_over else sorted(self.early):
-            campaign.add(self.early[seed])
+        if not self._is_over:
+            for seed in sorted(self.early):
+                campaign.add(self.early[seed])
         campaign.ended = time.monotonic()
         if journal is None:
             return
         is_unfinished = campaign.interrupted or (campaign.stopped == TIME_IS_UP and self._config.seeds != UNLIMITED)
         campaign.can_resume = is_unfinished and bool(campaign.done) and journal.error is None
-        for path in () if is_unfinished else (*journal.earlier(), journal.path):
-            journals.delete(path)
+        if not is_unfinished:
+            for path in (*journal.earlier(), journal.path):
+                journals.delete(path)
         try:
             campaign.summary = store_campaign(campaign) if campaign.done else None
         except StoreError as error:

@@ -128,7 +128,16 @@ def _hunted(
     runs = _runs_to_find(campaign)
     cpu_seconds = campaign.cpu_seconds
     if runs is None:
-        return Hunted(bug, mode, campaign.done, cpu_seconds, None, None, campaign.interrupted, tuple(campaign.unstored))
+        return Hunted(
+            bug=bug,
+            mode=mode,
+            runs=campaign.done,
+            cpu_seconds=cpu_seconds,
+            rule=None,
+            shrunk=None,
+            interrupted=campaign.interrupted,
+            unstored=tuple(campaign.unstored),
+        )
     rule = campaign.sought_rules(campaign.found()[0])[0]
     shrunk, interrupted = None, campaign.interrupted
     if shrinking is not None and not interrupted:
@@ -137,7 +146,17 @@ def _hunted(
     unstored = [*campaign.unstored, *([shrunk.unstored] if shrunk is not None and shrunk.unstored else [])]
     stored = (shrunk and shrunk.result.run_directory) or campaign.found()[0].run_directory
     directory = None if stored is None else str(stored)
-    return Hunted(bug, mode, runs, cpu_seconds, rule, shrunk, interrupted, tuple(unstored), run_directory=directory)
+    return Hunted(
+        bug=bug,
+        mode=mode,
+        runs=runs,
+        cpu_seconds=cpu_seconds,
+        rule=rule,
+        shrunk=shrunk,
+        interrupted=interrupted,
+        unstored=tuple(unstored),
+        run_directory=directory,
+    )
 
 
 def medians(hunted: Sequence[Hunted]) -> dict[str, float | None] | None:

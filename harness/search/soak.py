@@ -194,16 +194,16 @@ def soak(
 def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
     config = campaign.config
     return SeedRange(
-        commit,
-        config.spec.mode,
-        config.first,
-        campaign.done,
-        {verdict: campaign.count(verdict) for verdict in _VERDICTS},
-        [outcome.seed for outcome in campaign.all_outcomes() if outcome.verdict != "valid"],
-        campaign.digest,
-        dict(campaign.expected_losses),
-        config.spec.duration_us,
-        config.spec.workload_kind,
+        commit=commit,
+        mode=config.spec.mode,
+        first=config.first,
+        seeds=campaign.done,
+        verdicts={verdict: campaign.count(verdict) for verdict in _VERDICTS},
+        failing=[outcome.seed for outcome in campaign.all_outcomes() if outcome.verdict != "valid"],
+        digest=campaign.digest,
+        excused=dict(campaign.expected_losses),
+        duration_us=config.spec.duration_us,
+        workload=config.spec.workload_kind,
     )
 
 

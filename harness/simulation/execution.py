@@ -128,7 +128,8 @@ class Execution:
             elapsed_us = cluster.now_us - self._final_us
             if elapsed_us == reads_us and not self._is_extended:
                 self._is_extended = self._skip_to_final_reads()
-            end_us, since_check_us = self._final_us + reads_us * (1 + self._is_extended), elapsed_us % _END_CHECK_US
+            end_us = self._final_us + (2 * reads_us if self._is_extended else reads_us)
+            since_check_us = elapsed_us % _END_CHECK_US
             if cluster.now_us >= end_us or (since_check_us == 0 and all(client.idle for client in cluster.clients)):
                 self.finished = True
                 self._note_totals()

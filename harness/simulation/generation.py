@@ -81,7 +81,16 @@ def _with_transactions(plain: Operations, spec: RunSpec, config: EffectiveConfig
     """Add the transactions. If the seed has chosen a setting with a known risk, the clients avoid that risk."""
     rng, factor = Stream(spec.seed, "transactions"), min(config.kafka.default_replication_factor, spec.shape.brokers)
     level, density = spec.consumer_properties.get("isolation.level"), 2 if spec.workload_kind == TRANSACTIONS else 1
-    workload = with_transactions(plain, rng, spec.shape.clients, factor, config, times, level, density)
+    workload = with_transactions(
+        plain=plain,
+        rng=rng,
+        clients=spec.shape.clients,
+        replication_factor=factor,
+        config=config,
+        times=times,
+        isolation_level=level,
+        density=density,
+    )
     if spec.sources.get(TRANSACTION_VERSION) == GENERATED:
         workload = with_epoch_per_transaction(workload)
     return without_idempotence(workload) if spec.sources.get("producer.id.expiration.ms") == GENERATED else workload

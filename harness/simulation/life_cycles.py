@@ -169,7 +169,7 @@ class LifeCycles:
             *self._offset_entries(self._topic)[:1],
         ]
         records = [self._produce(NAME, rng.below(partitions)) for _ in range(rng.between(1, 2))]
-        growth = [{"f": "create-partitions", "key": NAME, "count": PARTITIONS}] * (partitions < PARTITIONS)
+        growth = [{"f": "create-partitions", "key": NAME, "count": PARTITIONS}] if partitions < PARTITIONS else []
         return [
             new_topic(NAME, partitions, self._factor, configs),
             *rng.shuffled([*records, *growth, *(write() for write, _ in entries if rng.chance(2, 3))]),

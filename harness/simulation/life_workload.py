@@ -84,9 +84,10 @@ def with_life_cycles(
     for write in writes:
         reads += _reads_during(write, rng, clients) if rng.chance(1, 2) else []
         reads += [{**read, "at_us": write["at_us"], "client": write["client"]} for read in _reads_of(write, rng)[:1]]
-    for operation in plain if "reads" in parts else ():
-        if _is_load(operation, times) and rng.chance(1, _READ_ONE_IN):
-            reads += _reads_during(operation, rng, clients)
+    if "reads" in parts:
+        for operation in plain:
+            if _is_load(operation, times) and rng.chance(1, _READ_ONE_IN):
+                reads += _reads_during(operation, rng, clients)
     plain = thinned(plain, len(writes) + len(reads) // 2, rng, times)
     operations = [*plain, *writes, *reads, *_late_recreation(plain), *_final_reads(writes, rng, times)]
     return sorted(operations, key=itemgetter("at_us"))

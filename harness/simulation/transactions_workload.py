@@ -181,7 +181,7 @@ class _Generator:
         allow["repeat_until_us"] = services_us(self._times)
         is_closed = bool(kafka.authorizer_class_name) and not kafka.allow_everyone_if_no_acl_found
         return [
-            *[allow] * is_closed,
+            *([allow] if is_closed else []),
             self._txn(at_us, [self._send(INPUT)], "commit"),
             *(self._work(at_us, worker=worker) for worker in self._workers),
         ]

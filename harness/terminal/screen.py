@@ -65,8 +65,9 @@ class Screen:
         """If the condition holds, only --verbose shows the rows that are added in the block."""
         first = len(self._rows)
         yield
-        for row in self._rows[first:] if condition else ():
-            row.rank, row.brief = Rank.VERBOSE, None
+        if condition:
+            for row in self._rows[first:]:
+                row.rank, row.brief = Rank.VERBOSE, None
 
     def heading(
         self, *parts: Part, hang: int = _INDENT, rank: Rank = Rank.ALWAYS, style: str = "", below: Row | None = None
@@ -113,7 +114,8 @@ class Screen:
         self._rows += other._rows
 
     def _add(self, row: Row) -> Row:
-        self._rows += [row] * bool(row.lines)
+        if row.lines:
+            self._rows.append(row)
         return row
 
     def show(self, verdict: str | None = None) -> None:

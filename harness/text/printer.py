@@ -81,8 +81,9 @@ class Printer:
         lines = _columns(heads[1:], others, wraps=True)
         fits = _widest(lines) + indent + 2 <= self.width
         above = len(lines) - len(rows)
-        for line in lines[:above] if fits else ():
-            self.line((f"{' ' * indent}  {line}", "bold"))
+        if fits:
+            for line in lines[:above]:
+                self.line((f"{' ' * indent}  {line}", "bold"))
         for number, (first, *cells) in enumerate(rows):
             if number == 0 or first != rows[number - 1][0]:
                 self.line(" " * indent + first)

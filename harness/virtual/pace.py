@@ -43,7 +43,7 @@ class Pace:
         """Return how late it wakes up this time."""
         usual_us = self._draw.between(1, self._draw.weighted(_DELAYS_US))
         spin_us = self._spin_us if now_us < self._spins_until_us else 0
-        return usual_us + spin_us + _OVERLOADED_US * (self._steps > _QUICK_STEPS)
+        return usual_us + spin_us + (_OVERLOADED_US if self._steps > _QUICK_STEPS else 0)
 
     def note_step(self, now_us: int) -> None:
         """Note that it runs."""

@@ -203,9 +203,10 @@ class VirtualServer:
 
     def _add_addresses(self) -> None:
         for broker_id in self.execution.cluster.brokers:
-            for instance in range(len(self.execution.hosts)) if broker_id not in self._addressed else ():
-                address = [instance, broker_id, channel.BROKER_HOST.format(broker_id), channel.BROKER_PORT]
-                self.execution.take(Kind.ADDRESS, data=address)
+            if broker_id not in self._addressed:
+                for instance in range(len(self.execution.hosts)):
+                    address = [instance, broker_id, channel.BROKER_HOST.format(broker_id), channel.BROKER_PORT]
+                    self.execution.take(Kind.ADDRESS, data=address)
             self._addressed.add(broker_id)
 
     def _open(self, instance: int, broker_id: int, owner: tuple[Guest, int] | list[bytes | None]) -> int | None:

@@ -83,15 +83,15 @@ class WireExecution(Execution):
         self.gateway = Gateway(self.context, self._operations, faults)
         self.hosts = [
             ApplicationHost(
-                client.node_id,
-                f"application {client.index}",
-                cluster.simulation,
-                cluster.network,
-                client.index,
-                client.config,
-                cluster.brokers,
-                self.recorder,
-                len(cluster.clients),
+                node_id=client.node_id,
+                name=f"application {client.index}",
+                simulation=cluster.simulation,
+                network=cluster.network,
+                index=client.index,
+                config=client.config,
+                bootstrap=cluster.brokers,
+                recorder=self.recorder,
+                clients=len(cluster.clients),
             )
             for client in cluster.clients
         ]

@@ -48,7 +48,8 @@ def protocol_faults(
     titles = [api.title for _, api in sorted(APIS.items()) if api.name in used]
     if kind == Fail.name:
         # A consumer sends this one only after a leader change, which a run without faults does not have.
-        titles += ["OffsetForLeaderEpoch"] * (follows_fault and "Fetch" in titles)
+        if follows_fault and "Fetch" in titles:
+            titles.append("OffsetForLeaderEpoch")
         return _failure(rng, fault, titles, _RECOVERY_WEIGHTS if follows_fault else _WEIGHTS)
     if kind == CloseIdle.name:
         return [{**fault, "delay_us": rng.choice(_IDLE_TIMES_US)}]

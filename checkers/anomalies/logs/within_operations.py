@@ -18,7 +18,16 @@ def internal_poll_skips(view: LogView) -> Iterator[Anomaly]:
     """Find int-poll-skip: known records lie between two consecutive records that one operation polled."""
     for operation, key, earlier, later in _polled_pairs(view):
         if view.logs[key].distance(earlier, later) > 1:
-            yield _skip("int-poll-skip", "polled", view, operation, key, earlier, later, None)
+            yield _skip(
+                kind="int-poll-skip",
+                did="polled",
+                view=view,
+                operation=operation,
+                key=key,
+                earlier=earlier,
+                later=later,
+                allowed=None,
+            )
 
 
 def internal_nonmonotonic_polls(view: LogView) -> Iterator[Anomaly]:
@@ -35,7 +44,16 @@ def internal_send_skips(view: LogView) -> Iterator[Anomaly]:
     """
     for operation, key, earlier, later in _sent_pairs(view):
         if view.logs[key].distance(earlier, later) > 1:
-            yield _skip("int-send-skip", "sent", view, operation, key, earlier, later, INTERLEAVED)
+            yield _skip(
+                kind="int-send-skip",
+                did="sent",
+                view=view,
+                operation=operation,
+                key=key,
+                earlier=earlier,
+                later=later,
+                allowed=INTERLEAVED,
+            )
 
 
 def internal_nonmonotonic_sends(view: LogView) -> Iterator[Anomaly]:

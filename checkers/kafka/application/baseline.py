@@ -72,7 +72,9 @@ class Comparison:
     def findings(self) -> Iterator[Finding]:
         """Yield the differences from the baseline. A run without faults has none."""
         facts = self._reader.facts
-        for topic, pairs in self._outputs.items() if facts.baseline is not None else ():
+        if facts.baseline is None:
+            return
+        for topic, pairs in self._outputs.items():
             assert facts.baseline is not None
             expected = [(key, value) for key, value in facts.baseline.get(topic, ())]
             yield from (self._final if facts.expect == "final" else self._all)(topic, pairs, expected)

@@ -176,9 +176,10 @@ class Application(Guarantees):
                 for record in send.records
             )
         for topic, records in given_up.items():
-            for partition in [each for each in losses if each.topic == topic] if records else ():
-                records.difference_update(() if partition.log is None else partition.log.records())
-                records.difference_update(*(send.records for send in partition.sends if send.is_acknowledged))
+            if records:
+                for partition in [each for each in losses if each.topic == topic]:
+                    records.difference_update(() if partition.log is None else partition.log.records())
+                    records.difference_update(*(send.records for send in partition.sends if send.is_acknowledged))
             if records:
                 self.notes.append(
                     f"{topic} lacks {count(len(records), 'record')} for which the producer got no "

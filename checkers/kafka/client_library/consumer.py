@@ -163,7 +163,9 @@ def _false_commits(instance: Instance) -> Iterator[Damage]:
     for event in instance.reading:
         if isinstance(event, AppCommit):
             accepted |= {key: max(offset, accepted.get(key, -1)) for key, offset in event.offsets.items()}
-        for key, offset in event.offsets.items() if isinstance(event, DriverCommit) and event.success else ():
+        if not isinstance(event, DriverCommit) or not event.success:
+            continue
+        for key, offset in event.offsets.items():
             if offset > accepted.get(key, -1):
                 what = (
                     f"At {seconds(event.time_us)} the consumer of instance {event.instance} reported that it had "

@@ -133,7 +133,9 @@ class Reports:
     def committed(self, key: str) -> Iterator[tuple[Stored, Identity]]:
         """Yield the committed records of a partition's final log."""
         log = self.partition(key).log
-        for offset, _, send in () if log is None else log.batches:
+        if log is None:
+            return
+        for offset, _, send in log.batches:
             assert send is not None
             for place, identity in enumerate(self.identities(send)):
                 yield Stored(offset + place, send, place), identity

@@ -175,7 +175,8 @@ class ClientMetadata(BaseChecker):
                     )
                 continue
             call, ret, was_resolved = found
-            resolved += was_resolved
+            if was_resolved:
+                resolved += 1
             appends.append(
                 Operation(call.time_us, ret.time_us, "append", record.description, len(appends), call.process)
             )

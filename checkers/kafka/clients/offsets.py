@@ -182,7 +182,8 @@ class ClientOffsets(BaseChecker):
                 accepted = self._accepted.get(_where(event), {}).get(event.record_offset)
                 if event.type == OK and accepted is not None:
                     accepted.call, accepted.ret = invocation, event
-                self._unknown += event.type == INFO and not self._in_zookeeper
+                if event.type == INFO and not self._in_zookeeper:
+                    self._unknown += 1
             case ev.OffsetFetch(), ev.OffsetFetch() if event.type == OK and event.is_from_coordinator:
                 self._fetched.setdefault(_where(event), []).append((invocation, event))
 

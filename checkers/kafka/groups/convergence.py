@@ -239,9 +239,10 @@ class Convergence(ConsumerChecker):
                 self._groups.setdefault(event.group or "", _Group(event)).unobserved.add(self._node_of(event))
             return
         invocation = self._open.pop(event.process, event)
-        for name, group in self._groups.items() if self.state.faults.heal else ():
-            if self._blocks(invocation, name, event.time_us):
-                group.busy_until_us = max(group.busy_until_us, event.time_us)
+        if self.state.faults.heal:
+            for name, group in self._groups.items():
+                if self._blocks(invocation, name, event.time_us):
+                    group.busy_until_us = max(group.busy_until_us, event.time_us)
         if event.type == OK and isinstance(event, ev.Poll | ev.Subscribe):
             if event.consumer is None and (polled := _polled_group(event)):
                 self._groups.setdefault(polled, _Group(event)).unobserved.add(self._node_of(event))

@@ -151,9 +151,10 @@ class Delivery(ConsumerChecker):
         request = self._deleting.pop(event.process, event)
         if event.type == INFO:
             self._maybe_deleted.append(request)
-        for (group, key), partition in self._partitions.items() if event.type == OK else ():
-            if group == request.key and deletes(request, key):
-                partition.handed, partition.read = None, {}
+        if event.type == OK:
+            for (group, key), partition in self._partitions.items():
+                if group == request.key and deletes(request, key):
+                    partition.handed, partition.read = None, {}
 
     @handles(OK)
     def _on_fetch(self, event: ev.OffsetFetch) -> None:
@@ -207,7 +208,9 @@ class Delivery(ConsumerChecker):
     def _on_rebalanced(self, event: ev.ConsumerRebalanced) -> None:
         group = event.key
         self._reporting.add(group)
-        for name in event.partitions if event.how != "assigned" else ():
+        if event.how == "assigned":
+            return
+        for name in event.partitions:
             partition = self._partitions[group, name]
             read = partition.read.pop(event.consumer, None)
             is_in_doubt = event.member in partition.in_doubt or any(

@@ -63,8 +63,9 @@ class MovedOffsets:
         span = invocation.index, last.index if last.type == OK else NOW
         if isinstance(invocation, ev.CommitOffsets) and isinstance(last, ev.CommitOffsets):
             offsets = last.offsets or invocation.offsets or {}
-            for key, offset in offsets.items() if not (invocation.member or last.member) else ():
-                self._moves[invocation.key, key].append(_Move(*span, offset))
+            if not (invocation.member or last.member):
+                for key, offset in offsets.items():
+                    self._moves[invocation.key, key].append(_Move(*span, offset))
         elif isinstance(invocation, ev.Txn) and isinstance(last, ev.Txn) and invocation.group is not None:
             if last.type in (INVOKE, INFO) and last.end is None:
                 self._moves[invocation.group, None].append(_Move(*span, NOW))

@@ -112,7 +112,9 @@ class Ownership(ConsumerChecker):
         for partition, gain in self._overtaken.pop(consumer.name, ()):
             if gain.generation == consumer.generation:
                 self._report_double(partition, gain, consumer, event)
-        for partition in event.partitions if event.how == "assigned" else ():
+        if event.how != "assigned":
+            return
+        for partition in event.partitions:
             self.compared(DOUBLE_OWNER)
             for other in self.consumers_of(consumer.group):
                 if other is not consumer and partition in other.owned and not self._is_void(other):

@@ -74,11 +74,12 @@ def _has_each_once(logs: Sequence[tuple[Partition, Log]]) -> bool:
 
 def _copies(logs: Sequence[tuple[Partition, Log]], wanted: dict[str, int]) -> dict[str, list[_Copy]]:
     found: dict[str, list[_Copy]] = {}
-    for partition, log in logs if wanted else ():
-        for offset, records, send in log.batches:
-            for place, record in enumerate(records):
-                if record in wanted and send is not None:
-                    found.setdefault(record, []).append((partition, Stored(offset + place, send, place)))
+    if wanted:
+        for partition, log in logs:
+            for offset, records, send in log.batches:
+                for place, record in enumerate(records):
+                    if record in wanted and send is not None:
+                        found.setdefault(record, []).append((partition, Stored(offset + place, send, place)))
     return found
 
 

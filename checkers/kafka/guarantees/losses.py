@@ -171,7 +171,16 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
     blame = Party.CLUSTER.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
     others = (*send.events, *(() if leader is None else (leader.index,)))
     node = None if leader is None else leader.node
-    return Damage(what, blame, log.event, others, partition.key, node, cause, records)
+    return Damage(
+        what=what,
+        blame=blame,
+        event=log.event,
+        others=others,
+        key=partition.key,
+        node=node,
+        cause=cause,
+        records=records,
+    )
 
 
 def _instead(missing: Missing) -> str:

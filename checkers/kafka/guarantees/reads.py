@@ -89,9 +89,10 @@ def _sightings(partition: Partition, kept: set[str]) -> Iterator[_Seen]:
     """A write with acks=1 may be lost, but if its only copy is in the log, it is where it was acknowledged."""
     for send in partition.sends:
         event = send.promise if send.acks == ACKS_ALL else None if send.has_hidden_retries else send.answer
-        for offset, record in enumerate(send.records, send.offset) if send.offset is not None else ():
-            if event is not None and (send.acks == ACKS_ALL or record in kept):
-                yield _Seen(offset, record, event, "acknowledged")
+        if send.offset is not None:
+            for offset, record in enumerate(send.records, send.offset):
+                if event is not None and (send.acks == ACKS_ALL or record in kept):
+                    yield _Seen(offset, record, event, "acknowledged")
     known: set[tuple[int, str]] = set()
     for read in partition.reads:
         for pair in zip(read.offsets, read.records, strict=True):
@@ -118,7 +119,9 @@ def find_refused(partition: Partition) -> Iterator[Damage]:
         for record in send.records
         if send.answer is not None and send.answer.type == FAIL and not send.is_transactional
     }
-    for read in partition.reads if refused else ():
+    if not refused:
+        return
+    for read in partition.reads:
         for offset, record in zip(read.offsets, read.records, strict=True):
             if (send := refused.pop(record, None)) is not None and send.answer is not None:
                 yield Damage(
@@ -155,18 +158,18 @@ def find_poll_anomalies(partition: Partition) -> Iterator[tuple[Rule, Damage]]:
 def _call(key: str, number: int, read: Read) -> Call:
     value = [["poll", {key: [list(pair) for pair in zip(read.offsets, read.records, strict=True)]}]]
     return Call(
-        read.asked.time_us,
-        read.answer.time_us,
-        OK,
-        read.answer.process,
-        "poll",
-        None,
-        value,
-        value,
-        None,
-        {},
-        {},
-        number,
-        0,
-        number,
+        call=read.asked.time_us,
+        ret=read.answer.time_us,
+        type=OK,
+        process=read.answer.process,
+        f="poll",
+        key=None,
+        argument=value,
+        result=value,
+        error=None,
+        extra_invoke={},
+        extra_ok={},
+        index=number,
+        line=0,
+        completion_index=number,
     )

@@ -182,8 +182,9 @@ class CommittedOffsets(Generations):
         matches = [
             together for sent, together in self._records.get((group, event.record_offset), ()) if sent == offsets
         ]
-        for commit in matches[-1] if matches else ():
-            commit.ok = event.index if commit.ok is None else commit.ok
+        if matches:
+            for commit in matches[-1]:
+                commit.ok = event.index if commit.ok is None else commit.ok
         if matches and not any(first.was_replicated or first.is_held_by(first.accepted.node) for first, *_ in matches):
             accepted = matches[-1][0].accepted
             key = accepted.partition

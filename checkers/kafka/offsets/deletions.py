@@ -195,7 +195,9 @@ class OffsetDeletions(BaseChecker):
             for commit in self._commits.get(place, ())
             if commit.offsets[place[1]] == offset and commit.coordinator_epoch <= event.coordinator_epoch
         ]
-        for deletion in self._deletions[place[0]].get(place[1], ()) if commits else ():
+        if not commits:
+            return
+        for deletion in self._deletions[place[0]].get(place[1], ()):
             if all(
                 commit.index < deletion.since and commit.coordinator_epoch <= deletion.epoch for commit in commits
             ) and self._is_visible(deletion, commits[-1].partition, begun, event):

@@ -85,7 +85,7 @@ class StaleLeader(DeadlineChecker):
         self._fetches[node][event.replica] = event
         voters = self.state.voters.of(node)
         fetches = sorted(fetch for voter, fetch in self._fetches[node].items() if voter in voters)
-        needed = len(voters) // 2 + (node not in voters)
+        needed = len(voters) // 2 + (1 if node not in voters else 0)
         if 0 < needed <= len(fetches):
             self.restart(self._resignation, max(start, fetches[-needed]), node)
 

@@ -51,11 +51,12 @@ def blocked_by_transaction(state: SharedState, survivors: Survivors, rule: Rule,
     """
     logs, timed_out = state.transaction_logs, state.transactions.timed_out
     found = []
-    for record in logs.open_at_end() if rule in (FETCHED, CONSUMED) else ():
-        if (key := record.partition.key) in places or record.partition.topic in places:
-            cause = _why_stuck(state, survivors, logs.ids.get(record.producer_id, ""), [key], record.event)
-            words = f"A transaction is still open at offset {record.entry.offset} of {key}"
-            found.append(Cause(cause.reason, words, (record.event.index,)))
+    if rule in (FETCHED, CONSUMED):
+        for record in logs.open_at_end():
+            if (key := record.partition.key) in places or record.partition.topic in places:
+                cause = _why_stuck(state, survivors, logs.ids.get(record.producer_id, ""), [key], record.event)
+                words = f"A transaction is still open at offset {record.entry.offset} of {key}"
+                found.append(Cause(cause.reason, words, (record.event.index,)))
     is_late = timed_out is not None and timed_out.time_us > (state.faults.late_us or 0)
     if not found and rule in (JOINED, COMMITTED, CONSUMED) and timed_out is not None and is_late:
         cause = _why_stuck(state, survivors, timed_out.key, state.needed_by(timed_out), timed_out)

@@ -224,7 +224,8 @@ class LateOperations(Consumer):
             is_held_back = poll.isolation_level == READ_COMMITTED and logs.is_held_back(written, invocation)
             if poll.partitions is not None:
                 could_read = key in poll.partitions and not is_held_back
-                self._read_by_owners[key][poll.consumer] += could_read
+                if could_read:
+                    self._read_by_owners[key][poll.consumer] += 1
             if poll.partitions is not None or not is_held_back:
                 self._polled[key][client] += 1
 

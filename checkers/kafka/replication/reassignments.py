@@ -32,7 +32,9 @@ class Reassignments(BaseChecker):
 
     def feed(self, event: Event) -> None:
         changes = self.state.metadata.changes
-        for change in changes.partitions if changes else ():
+        if not changes:
+            return
+        for change in changes.partitions:
             before, after = change.before, change.after
             if before is None or after is None or before.replicas == after.replicas:
                 continue

@@ -151,7 +151,9 @@ class Disruptions(BaseChecker):
     @handles()
     def _on_metadata(self, event: ev.MetadataApplied) -> None:
         changes = self.state.metadata.changes
-        for change in () if changes is None else changes.order:
+        if changes is None:
+            return
+        for change in changes.order:
             if isinstance(change, BrokerChange):
                 self._on_broker(event, change)
             else:

@@ -99,7 +99,9 @@ class TransactionalOffsets(TransactionChecker):
         self.compared(IN_USE)
         log = self.state.ledger.named[event.partition].replica(event.node)
         for (group, partition), commits in self._commits.items():
-            for commit in reversed(commits) if group == event.key and event.of in (None, partition) else ():
+            if group != event.key or event.of not in (None, partition):
+                continue
+            for commit in reversed(commits):
                 record = commit.record
                 if commit.offset == NONE_COMMITTED:
                     break

@@ -253,7 +253,7 @@ def _decides(state: State, request: ev.TxnRequest) -> bool:
     decision = state
     while decision.name in COMPLETED and decision.previous is not None:
         decision = decision.previous
-    producer = request.producer[0], request.producer[1] + (request.version >= 2)
+    producer = request.producer[0], request.producer[1] + (1 if request.version >= 2 else 0)
     is_asked = (PREPARED | COMPLETED).get(state.name) == _VERDICTS[request.api]
     return is_asked and producer in (state.producer, decision.producer)
 

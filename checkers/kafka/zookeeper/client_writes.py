@@ -104,4 +104,14 @@ class ClientWrites(BaseChecker):
 
 def _as_operation(event: Event) -> HistoryOp:
     index, time_us, type_, f, process, _, key, value, error, epochs = event
-    return HistoryOp(index, time_us, type_, process, f, key, value, error, epochs or {})
+    return HistoryOp(
+        index=index,
+        time=time_us,
+        type=type_,
+        process=process,
+        f=f,
+        key=key,
+        value=value,
+        error=error,
+        extra=epochs or {},
+    )

@@ -89,7 +89,7 @@ class _Strings:
             both = here in self.puts and ends == [here]
             if both:
                 self.either.append(here)
-            elif (here in self.puts) + len(ends) > 1:
+            elif len(ends) > 1 or (ends and here in self.puts):
                 raise _UndecidedError
             if here in self.puts and not (both and here == self.appended_first):
                 self.values[here] = Value(here, self.puts[here])

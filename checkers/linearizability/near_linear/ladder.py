@@ -113,7 +113,7 @@ def _called(constrained: tuple[Operation, Choice]) -> int:
 
 def avoiding(avoided: int) -> Choice:
     """Return a `Choice` that allows every level except this one."""
-    return lambda level: level + (level == avoided)
+    return lambda level: level + 1 if level == avoided else level
 
 
 @dataclass(frozen=True, slots=True)

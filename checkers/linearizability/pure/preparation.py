@@ -125,7 +125,8 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
             crashed.setdefault(class_id, []).append(event)
             continue
         bit = free.pop() if free else 1 << width
-        width += bit == 1 << width
+        if bit == 1 << width:
+            width += 1
         part.pendings[event] = tuple.__new__(Pending, (deadlines[event], bit, class_id, event))  # twice as fast
     part.events, part.width = ordered, width + sum(map(len, crashed.values()))
     part.returns = len(deadlines)

@@ -25,14 +25,14 @@ def build_counterexample(failure: FailurePoint, operations: Sequence[Operation],
         pending = tuple(operations[index] for index in failure.pending if index not in done)
         frontiers.append(
             Frontier(
-                state,
-                tuple(operations[index] for index in entry.taken),
-                pending,
-                tuple(operations[index] for index in entry.crashed_used),
-                refusal.reason,
-                _attempts(model, state, pending, operation),
-                entry.shared,
-                then,
+                state=state,
+                taken=tuple(operations[index] for index in entry.taken),
+                pending=pending,
+                crashed_used=tuple(operations[index] for index in entry.crashed_used),
+                reason=refusal.reason,
+                attempts=_attempts(model, state, pending, operation),
+                shared=entry.shared,
+                then=then,
             )
         )
     reasons = tuple(dict.fromkeys(frontier.reason for frontier in frontiers))[:_MAX_REASONS]

@@ -167,7 +167,9 @@ class Exchanges:
             yield Remark(UNUSUAL, f"{waited}, it had appended a {append.marker[0]} marker to {append.key}")
         elif response.sent_us - request.read_us > messages.LATE_US:
             yield Remark(CONTEXT, f"it had received the request at {seconds(request.read_us)}")
-        for partition in partitions[:1] if not error_of(response) else ():
+        if error_of(response):
+            return
+        for partition in partitions[:1]:
             start = past.last(sent, ev.FollowerStart, node=response.source, key=partition)
             if start is not None and start.index >= request.read_event:
                 words = f"it had become a follower of {partition} {at(start)}, in leader epoch {start.leader_epoch}"
@@ -279,7 +281,9 @@ class Exchanges:
     def _refused_states(self, request: Message) -> Iterator[Remark]:
         """Compare the partitions of a refused LeaderAndIsr with the replicas that the broker had."""
         past, error, index = self._past, error_of(self.response(request)), request.read_event - 1
-        for state in request.content.partitions if error else ():
+        if not error:
+            return
+        for state in request.content.partitions:
             key = f"{state.topic}-{state.partition}"
             own = past.replicas(key).at(index).get(request.destination)
             deletion = past.deletion(past.logs(key).at(index).of(request.destination).topic_id, index + 1)

@@ -147,7 +147,7 @@ def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
         is_strong = one.score >= top / 4 if is_unusual else one.score >= top / 2 and is_change
         is_near = is_unusual or abs(one.time_us - best.time_us) <= _BURST_US / 4
         is_related = is_near and (one.closeness >= closest or one.message is best.message)
-        if is_strong and is_related and len(shown) < _MAX_CLAUSES + is_unusual:
+        if is_strong and is_related and len(shown) < _MAX_CLAUSES + (1 if is_unusual else 0):
             shown.setdefault(_kind(one), one)
     return sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
 
@@ -193,7 +193,16 @@ class Wording:
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
             words = self.sentence(best.event)
-            return Step(best.time_us, best.node, "fault", words, [], [best.position], best.position, None), []
+            return Step(
+                time_us=best.time_us,
+                node=best.node,
+                kind="fault",
+                words=words,
+                remarks=[],
+                events=[best.position],
+                position=best.position,
+                message=None,
+            ), []
 
         def jumps_over_a_step(one: Candidate) -> bool:
             return any(min(one.time_us, best.time_us) < other < max(one.time_us, best.time_us) for other in times_us)
@@ -213,14 +222,14 @@ class Wording:
                 sender = self._past.names(handled.source)
                 lines.insert(0, f"{HANDLING}{words_of(handled, self._subject.topics)} from {sender}")
         step = Step(
-            best.time_us,
-            best.node,
-            "contrary" if is_contrary else "event",
-            without_topic_ids(f"{words} at {seconds(best.time_us)}"),
-            [*map(without_topic_ids, lines)],
-            [one.position for one in clauses if one.event is not None],
-            max(one.position - (one.event is None) for one in clauses),
-            _journey(message),
+            time_us=best.time_us,
+            node=best.node,
+            kind="contrary" if is_contrary else "event",
+            words=without_topic_ids(f"{words} at {seconds(best.time_us)}"),
+            remarks=[*map(without_topic_ids, lines)],
+            events=[one.position for one in clauses if one.event is not None],
+            position=max(one.position - (1 if one.event is None else 0) for one in clauses),
+            message=_journey(message),
         )
         return step, remarks
 

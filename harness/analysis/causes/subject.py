@@ -63,7 +63,7 @@ class Subject:
     def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
         self.time_us: int = violation["time_us"]
         self.is_overdue = bool(_DEADLINE.search(violation["rule"])) or any(one.f == "quiet-end" for one in evidence)
-        self.last_us = self.time_us - self.is_overdue
+        self.last_us = self.time_us - (1 if self.is_overdue else 0)
         self.end = next((one.index + 1 for one in reversed(past.events) if one.time_us <= self.last_us), 0)
         self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
         message = str(violation.get("message", ""))
@@ -144,7 +144,7 @@ class Subject:
             if event.type != OBSERVE or (key is not None and _SECTION.get(event.f) != "Processes and disks"):
                 return 0.3 if event.type != OBSERVE or event.node in self.nodes else 0
             is_own = not self.nodes or event.node in self.nodes or self.has_broker(broker)
-            return 0.5 + 0.3 * is_own + 0.2 * (_SECTION.get(event.f) in self._sections)
+            return 0.5 + (0.3 if is_own else 0) + (0.2 if _SECTION.get(event.f) in self._sections else 0)
         if isinstance(event, ev.ZkAnswered | ev.ZkWatch) and any(f"/{one}/" in f"{event.path}/" for one in self.topics):
             return 0.9
         if key is not None or event.type != OBSERVE or _only_allocates_producer_ids(event):

@@ -42,7 +42,9 @@ def commit(past: Past, event: ev.OffsetsAccepted) -> Iterator[Remark]:
 
 
 def rebalanced(past: Past, event: ev.ConsumerRebalanced) -> Iterator[Remark]:
-    for other in past.consumers.at(event.index).values() if event.how == "assigned" else ():
+    if event.how != "assigned":
+        return
+    for other in past.consumers.at(event.index).values():
         shared = [partition for partition in event.partitions if partition in other.owned]
         if shared and other.group == event.key and other.name != event.consumer:
             gain = other.owned[shared[0]]

@@ -47,7 +47,7 @@ def status(cluster: LiveCluster, most: int | None = None) -> list[str]:
         f"replicas {','.join(map(str, one.replicas))}"
         for one in partitions
     ]
-    return lines + [f"and {len(names) - len(partitions)} more partitions"] * (len(names) > len(partitions))
+    return lines + ([f"and {len(names) - len(partitions)} more partitions"] if len(names) > len(partitions) else [])
 
 
 def refuse_crash(name: str) -> None:
@@ -108,7 +108,7 @@ def _converse_in_pipe(cluster: LiveCluster, say: Callable[..., None]) -> None:
     """Print each line of the status that changes. At the end of the input, the cluster keeps running."""
     # A job in the background would be stopped if it read its terminal.
     is_readable = not sys.stdin.isatty() or os.tcgetpgrp(0) == os.getpgrp()
-    inputs, unread, shown = [0] * is_readable, b"", list[str]()
+    inputs, unread, shown = [0] if is_readable else [], b"", list[str]()
     while cluster.server.error is None:
         lines = status(cluster, 10 * _MOST_SHOWN)
         if changed := [line for line in lines if line not in shown]:

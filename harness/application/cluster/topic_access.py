@@ -86,7 +86,8 @@ class Writer:
         shares: dict[int, list[ClientRecord]] = {}
         now_ms = self._server.time_ms()
         for record in records:
-            self._keyless += record.key is None
+            if record.key is None:
+                self._keyless += 1
             chosen = (self._keyless if record.key is None else zlib.crc32(record.key)) % partitions
             stamped = record._replace(timestamp_ms=now_ms) if record.timestamp_ms == NOW_MS else record
             shares.setdefault(chosen if partition is None else partition, []).append(stamped)

@@ -37,7 +37,9 @@ def conclude(outcomes: Sequence[Outcome], is_table: bool, command: str, options:
 
 def reduce_exact_failures(plan: Plan, outcomes: Sequence[Outcome], options: dict[str, Any]) -> None:
     """If runs repeat exactly, repeat each failure to prove that, and shrink it."""
-    for outcome in outcomes if plan.is_exact else ():
+    if not plan.is_exact:
+        return
+    for outcome in outcomes:
         result = outcome.result
         if result is None or result.is_interrupted:
             return

@@ -193,7 +193,7 @@ def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int
         for one in outcomes[:MAX_SEEDS]
     ]
     seeds += [f"{total - len(seeds):,} more"] if total > len(seeds) else []
-    return f"seed{'s' * (total > 1)} {joined(seeds)}"
+    return f"{'seeds' if total > 1 else 'seed'} {joined(seeds)}"
 
 
 def _add_unknown(screen: Screen, campaign: Campaign) -> None:
@@ -355,7 +355,8 @@ def junit_cases(
     """
     valid = 0
     for outcome in campaign.all_outcomes():
-        valid += outcome.verdict == "valid"
+        if outcome.verdict == "valid":
+            valid += 1
         if outcome.verdict == "valid" and valid > _MOST_VALID_CASES:
             continue
         results = {

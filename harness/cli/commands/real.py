@@ -159,10 +159,11 @@ def _add_setup(screen: "Screen", target: "Target", cluster: "RealCluster", spec:
     from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
-    for kind in () if spec.is_scenario else kinds_of(target.kinds_mode):
-        why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
-        if why is not None and why != cluster.NOT_APPLICABLE:
-            reasons.setdefault(why, []).append(kind)
+    if not spec.is_scenario:
+        for kind in kinds_of(target.kinds_mode):
+            why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
+            if why is not None and why != cluster.NOT_APPLICABLE:
+                reasons.setdefault(why, []).append(kind)
     screen.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
     if cluster.sandbox.why_no_network is not None:
         limits = LIMITS if cluster.sandbox.link_control else _NO_COMPILER

@@ -112,7 +112,17 @@ def _test_managed(options: dict[str, Any]) -> int:
         raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; use 3.9 or older")
     choice.check_brokers(not is_old)
     setup = stored_setup() | ({"mode": mode} if mode == "zk" else {})  # the stored schedule names no mode
-    target = KafkaTarget(mode, shape, class_path, own, topics, producer, options["rate"], setup, choice)
+    target = KafkaTarget(
+        mode=mode,
+        shape=shape,
+        class_path=class_path,
+        own=own,
+        topic_config=topics,
+        producer=producer,
+        per_second=options["rate"],
+        setup=setup,
+        choice=choice,
+    )
     return run_and_report(target, options)
 
 
@@ -129,7 +139,16 @@ def _test_existing(options: dict[str, Any]) -> int:
     security = {} if options["command_config"] is None else read_command_config(options["command_config"])
     producer, choice = _clients(options, read_configuration(options, Description(), "kraft"))
     servers, clients, rate = addresses(options["bootstrap_server"]), options["clients"], options["rate"]
-    target = ExistingTarget(servers, security, commands, clients, producer, rate, stored_setup(), choice)
+    target = ExistingTarget(
+        bootstrap=servers,
+        security=security,
+        commands=commands,
+        clients=clients,
+        producer=producer,
+        per_second=rate,
+        setup=stored_setup(),
+        choice=choice,
+    )
     return run_and_report(target, options)
 
 

@@ -95,7 +95,7 @@ def operation_at(
     if f in ("poll", "commit-offsets", "subscribe") or (f == "txn" and "topics" in fields):
         fields = {**membership(client), **fields}
     if f in ("txn", "transform"):
-        f, fields = "txn", {"key": f"{PREFIX}-{'worker-' * (f == 'transform')}{client}", **fields}
+        f, fields = "txn", {"key": f"{PREFIX}-{'worker-' if f == 'transform' else ''}{client}", **fields}
     if "asked" in KINDS[f].fields:
         fields = {**fields, "asked": False}
     return ClientOperation(read_operation({"at_us": at_us, "client": client, "f": f, **fields}, "the strategy"))

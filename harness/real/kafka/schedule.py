@@ -18,13 +18,13 @@ def random_kafka_schedule(
     kafka = config.kafka
     partitions = tuple(f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS))
     timing = FaultTiming(
-        min(WARM_UP_US, duration_us // 2),
-        duration_us,
-        kafka.controller_quorum_fetch_timeout_us,
-        kafka.broker_session_timeout_us,
-        kafka.replica_lag_time_max_us,
-        config.client.session_timeout_us,
-        (*partitions, f"{OFFSETS_TOPIC}-0"),
-        "zookeepers" if on_zookeeper else "controllers",
+        begin_us=min(WARM_UP_US, duration_us // 2),
+        end_us=duration_us,
+        fetch_timeout_us=kafka.controller_quorum_fetch_timeout_us,
+        session_timeout_us=kafka.broker_session_timeout_us,
+        replica_lag_us=kafka.replica_lag_time_max_us,
+        client_session_us=config.client.session_timeout_us,
+        partitions=(*partitions, f"{OFFSETS_TOPIC}-0"),
+        quorum="zookeepers" if on_zookeeper else "controllers",
     )
     return random_schedule(seed, timing, kinds) if kinds else []

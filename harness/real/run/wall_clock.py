@@ -119,7 +119,20 @@ class WallRecorder(Recorder):
         error: str | None,
         epochs: dict[str, int] | None,
     ) -> None:
-        self._add(Event(0, time_us, OBSERVE, f, None, node, key, value, error, epochs))
+        self._add(
+            Event(
+                index=0,
+                time_us=time_us,
+                type=OBSERVE,
+                f=f,
+                process=None,
+                node=node,
+                key=key,
+                value=value,
+                error=error,
+                epochs=epochs,
+            )
+        )
 
     def _add(self, event: Event) -> None:
         with self._lock:

@@ -217,7 +217,9 @@ class Session:
         error: str | None = None,
         epochs: dict[str, int] | None = None,
     ) -> None:
-        self._recorder.client(0, type_, f, self._process.number, path, value, error, epochs)
+        self._recorder.client(
+            time_us=0, type_=type_, f=f, process=self._process.number, key=path, value=value, error=error, epochs=epochs
+        )
 
 
 def _version(answer: _Answer | None) -> int | None:

@@ -63,14 +63,14 @@ class ZooKeeperTarget:
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         tick_us, session_us = TICK_MS * 1_000, int(TIMEOUT_S * 1_000_000)
         timing = FaultTiming(
-            min(2_000_000, duration_us // 4),
-            duration_us,
-            2 * tick_us,
-            session_us,
-            2 * session_us,
-            session_us,
-            ("any-0",),
-            "zookeepers",
+            begin_us=min(2_000_000, duration_us // 4),
+            end_us=duration_us,
+            fetch_timeout_us=2 * tick_us,
+            session_timeout_us=session_us,
+            replica_lag_us=2 * session_us,
+            client_session_us=session_us,
+            partitions=("any-0",),
+            quorum="zookeepers",
         )
         return [_for_servers(fault) for fault in random_schedule(seed, timing, kinds)]
 

@@ -112,7 +112,7 @@ def _believed(past: Past, group: str, before: int) -> Cells:
             held.setdefault((owner, "the consumer"), []).append(partition)
     owners = Counter(partition for partitions in held.values() for partition in partitions)
     return {
-        member: (f"{client} owns {_listed(partitions)}", "wrong" * any(owners[one] > 1 for one in partitions))
+        member: (f"{client} owns {_listed(partitions)}", "wrong" if any(owners[one] > 1 for one in partitions) else "")
         for (member, client), partitions in held.items()
     }
 

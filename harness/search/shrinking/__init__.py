@@ -39,7 +39,14 @@ def shrink_run(
     rule, name = _rule(run_directory, results, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:
         shrunk = shrink_spec(
-            stored_spec(run_directory), rule, name, store, budget_seconds, progress, jobs, results.get("digest")
+            spec=stored_spec(run_directory),
+            rule=rule,
+            name=name,
+            store=store,
+            budget_seconds=budget_seconds,
+            progress=progress,
+            jobs=jobs,
+            digest=results.get("digest"),
         )
     except FencepostError as error:
         model = model_of(results)
@@ -86,7 +93,17 @@ def shrink_spec(
     except StoreError as error:
         unstored = str(error)
     before, after, elapsed_s = shrinker.before, shrinker.size, time.monotonic() - shrinker.began
-    return Shrunk(shrinker.rule, whole, before, after, shrinker.runs, elapsed_s, finished, interrupted, unstored)
+    return Shrunk(
+        rule=shrinker.rule,
+        result=whole,
+        before=before,
+        after=after,
+        runs=shrinker.runs,
+        elapsed_s=elapsed_s,
+        finished=finished,
+        interrupted=interrupted,
+        unstored=unstored,
+    )
 
 
 def shrink_failures(

@@ -156,4 +156,4 @@ def _purposes(operation: Mapping[str, Any]) -> list[str]:
     if "output" in operation:
         return [PIPELINE]
     sends = any(step[0] == "send" for step in operation.get("steps", ()))
-    return [*[SEND] * sends, *[COMMIT] * (operation.get("end", "commit") == "commit")]
+    return [*[SEND] * sends, *([COMMIT] if operation.get("end", "commit") == "commit" else [])]

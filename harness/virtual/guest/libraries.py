@@ -29,8 +29,9 @@ def _refuse_clients(module: ModuleType) -> None:
     """Only a client starts threads. Libraries import the package in case they need it."""
     refuse = scheduler.refusing(obstacles.THREADED_CLIENT.with_detail("confluent-kafka"))
     for client in ("Producer", "Consumer", "_AdminClientImpl"):
-        for method in ("__new__", "__init__") if hasattr(module, client) else ():
-            set_attribute(getattr(module, client), method, refuse)
+        if hasattr(module, client):
+            for method in ("__new__", "__init__"):
+                set_attribute(getattr(module, client), method, refuse)
 
 
 _CHANGES: dict[str, Callable[[ModuleType], None]] = {

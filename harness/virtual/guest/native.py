@@ -20,8 +20,9 @@ def confine() -> None:
         return
     libc, (machine, connect) = ctypes.CDLL(None), _MACHINES[os.uname().machine]
     # Otherwise glibc connects to its caching daemon to look up a user.
-    for database in (b"passwd", b"group") if hasattr(libc, "__nss_configure_lookup") else ():
-        libc["__nss_configure_lookup"](database, b"files")
+    if hasattr(libc, "__nss_configure_lookup"):
+        for database in (b"passwd", b"group"):
+            libc["__nss_configure_lookup"](database, b"files")
     instructions = [
         (_LOAD, 0, 0, _MACHINE_OFFSET),
         (_JUMP_IF_EQUAL, 0, 3, machine),

@@ -93,7 +93,8 @@ class Scheduler:
             return self.now_us
         self._reads += 1
         # What libraries do when they are imported must not matter, because some are imported before the run.
-        self.now_us += self._has_waited
+        if self._has_waited:
+            self.now_us += 1
         if self._reads >= _READS_PER_STEP and self._host is not None and _thread.get_ident() == self.current.ident:
             self._exchange(self.now_us + _READS_PER_STEP, is_idle=False)
         return self.now_us

@@ -177,7 +177,17 @@ def api(
         raise ValueError(f"{title}: declare it once, with records that are each a Sent, a Received or a Change")
 
     def declare(handle: Handler) -> Handler:
-        APIS[key] = Api(key, title, name, served, records, needs_kraft, errors, offered_up_to or {}, handle)
+        APIS[key] = Api(
+            key=key,
+            title=title,
+            name=name,
+            versions=served,
+            records=records,
+            needs_kraft=needs_kraft,
+            errors=errors,
+            offered_up_to=offered_up_to or {},
+            handle=handle,
+        )
         stem = _MODEL_NAMES.get(title, title)
         _REQUEST_FRAMES[key] = _frame_class(f"{stem}Request", RequestFrame, api=APIS[key])
         RESPONSE_FRAMES[key] = _frame_class(f"{stem}Response", ResponseFrame)

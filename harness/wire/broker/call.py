@@ -112,13 +112,14 @@ class Call:
     def injected_error(self, applied: bool = False) -> str | None:
         """Return the error that a `fail` fault gives this request, before or after its effect. The caller sends it."""
         api = self.frame.api
-        for one in () if self._injected else self._hitting(Fail.name):
-            error = one.fault.error or ""
-            sent = api.errors.as_sent(self.request, self.version, error) if one.fault.realistic else error
-            if sent is not None and is_applied(one.fault, api) == applied:
-                self._injected[applied] = sent
-                one.meet()
-                break
+        if not self._injected:
+            for one in self._hitting(Fail.name):
+                error = one.fault.error or ""
+                sent = api.errors.as_sent(self.request, self.version, error) if one.fault.realistic else error
+                if sent is not None and is_applied(one.fault, api) == applied:
+                    self._injected[applied] = sent
+                    one.meet()
+                    break
         return self._injected.get(applied)
 
     def throttle(self, is_exempt: bool = False) -> int:

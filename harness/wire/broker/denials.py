@@ -33,5 +33,6 @@ def _errors_in(value: object) -> Iterator[str]:
         if isinstance(error := value.get("error_code"), str):
             yield error
         value = list(value.values())
-    for part in value if isinstance(value, list | tuple) else ():
-        yield from _errors_in(part)
+    if isinstance(value, list | tuple):
+        for part in value:
+            yield from _errors_in(part)

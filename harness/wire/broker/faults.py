@@ -41,9 +41,10 @@ class ProtocolFaults:
 
     def hitting(self, session: Session, kind: str, request: str | None = None) -> Iterator[ActiveFault]:
         """Yield the active faults of a kind that apply to a connection and its request. Fencepost's own are spared."""
-        for one in () if session.is_own else list(self._active.values()):
-            if one.fault.kind == kind and session.broker_id in one.brokers and one.fault.request in (None, request):
-                yield one
+        if not session.is_own:
+            for one in list(self._active.values()):
+                if one.fault.kind == kind and session.broker_id in one.brokers and one.fault.request in (None, request):
+                    yield one
 
     def stale_images(self, session: Session, image: MetadataImage) -> Iterator[tuple[ActiveFault, MetadataImage]]:
         """Yield the faults that make a broker's image stale, each with the image as it was."""
@@ -78,7 +79,7 @@ class ProtocolFaults:
         """As in Kafka, a connection whose request waits for its response is idle too."""
         now_us = self._cluster.now_us
         for session in sessions:
-            limits: list[tuple[int, ActiveFault | None]] = [(self._max_idle_us, None)] * (self._max_idle_us >= 0)
+            limits: list[tuple[int, ActiveFault | None]] = [(self._max_idle_us, None)] if self._max_idle_us >= 0 else []
             limits += [(one.fault.delay_us or 0, one) for one in self.hitting(session, CloseIdle.name)]
             stream = self._streams[session]
             if not limits or stream.server_incarnation != stream.server.incarnation:

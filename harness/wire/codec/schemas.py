@@ -149,4 +149,13 @@ def _field(item: "dataclasses.Field[Any]") -> Field:
         default = () if is_array else None if is_nullable or fields else _ZEROS.get(kind, 0)
     tag = item.metadata.get("tag")
     number = NUMBERS.get(kind) if tag is None and not is_array else None
-    return Field(item.name, kind, fields, is_array, is_nullable, tag, default, number)
+    return Field(
+        name=item.name,
+        kind=kind,
+        fields=fields,
+        is_array=is_array,
+        is_nullable=is_nullable,
+        tag=tag,
+        default=default,
+        number=number,
+    )

@@ -97,7 +97,7 @@ def _creation(call: Call, one: Message) -> AdminRequest | Refusal:
         "operation": _OPERATIONS.get(one.operation),
         "permission": _PERMISSIONS.get(one.permission_type),
         "resource_type": _RESOURCE_TYPES.get(one.resource_type),
-        "resource_name": one.resource_name + PREFIXED * (one.resource_pattern_type == _PREFIXED),
+        "resource_name": one.resource_name + (PREFIXED if one.resource_pattern_type == _PREFIXED else ""),
     }
     if None in arguments.values() or ":" not in one.principal:
         return Refusal(errors.INVALID_REQUEST, "the principal, operation, permission or resource type is not valid")

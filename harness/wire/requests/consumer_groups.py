@@ -44,16 +44,16 @@ def handle_heartbeat(call: Call) -> None:
     topics = request.topic_partitions
     owned = [(call.context.topic_id_of(topic.topic_id), index) for topic in topics or () for index in topic.partitions]
     heartbeat = ConsumerGroupHeartbeatRequest(
-        request.group_id,
-        request.member_id,
-        request.member_epoch,
-        request.instance_id,
-        None if request.rebalance_timeout == -1 else max(0, request.rebalance_timeout) * 1000,
-        request.subscribed_topic_names,
-        request.get("subscribed_topic_regex"),
-        request.server_assignor,
-        None if topics is None else tuple(owned),
-        call.principal,
+        group=request.group_id,
+        member_id=request.member_id,
+        member_epoch=request.member_epoch,
+        instance_id=request.instance_id,
+        rebalance_timeout_us=None if request.rebalance_timeout == -1 else max(0, request.rebalance_timeout) * 1000,
+        topics=request.subscribed_topic_names,
+        regex=request.get("subscribed_topic_regex"),
+        assignor=request.server_assignor,
+        owned=None if topics is None else tuple(owned),
+        principal=call.principal,
         client_id=call.frame.header.client_id,
     )
     call.ask(heartbeat, _respond_heartbeat)

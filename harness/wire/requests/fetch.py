@@ -233,7 +233,7 @@ def encoded_batch(call: Call, batch: RecordBatch) -> bytes:
             data = batches.encoded(batches.read_header(data), [records[position] for position in kept])
         return batches.placed(data, batch.base_offset, batch.leader_epoch)
     time_ms = call.context.timestamp_ms(batch.max_timestamp_us)
-    attributes = batches.TRANSACTIONAL * batch.is_transactional
+    attributes = batches.TRANSACTIONAL if batch.is_transactional else 0
     if batch.marker is None:
         records = [
             ClientRecord(one.offset - batch.base_offset, time_ms, _text(one.key), _text(one.value))

@@ -124,14 +124,14 @@ def handle_commit(call: Call) -> None:
     request, commit = call.request, Commit(call)
     retention_ms = request.get("retention_time", -1)
     offsets = OffsetCommitRequest(
-        request.group_id,
-        request.generation_id_or_member_epoch,
-        request.member_id,
-        request.get("group_instance_id"),
-        commit.offsets,
-        call.principal,
-        None if retention_ms == -1 else retention_ms * 1000,
-        commit.metadata,
+        group=request.group_id,
+        generation=request.generation_id_or_member_epoch,
+        member_id=request.member_id,
+        instance_id=request.get("group_instance_id"),
+        offsets=commit.offsets,
+        principal=call.principal,
+        retention_us=None if retention_ms == -1 else retention_ms * 1000,
+        metadata=commit.metadata,
         knows_member_epochs=call.version >= _MEMBER_EPOCH_VERSION,
     )
     commit.send(call, offsets)

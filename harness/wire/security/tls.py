@@ -93,7 +93,17 @@ class Authority:
         builder = x509.CertificateBuilder(
             issuer, subject, key.public_key(), x509.random_serial_number(), now - timedelta(1), now + timedelta(365)
         )
-        usage = x509.KeyUsage(True, False, False, False, False, is_authority, is_authority, False, False)
+        usage = x509.KeyUsage(
+            digital_signature=True,
+            content_commitment=False,
+            key_encipherment=False,
+            data_encipherment=False,
+            key_agreement=False,
+            key_cert_sign=is_authority,
+            crl_sign=is_authority,
+            encipher_only=False,
+            decipher_only=False,
+        )
         for critical in (x509.BasicConstraints(is_authority, None), usage):
             builder = builder.add_extension(critical, critical=True)
         for extension in (

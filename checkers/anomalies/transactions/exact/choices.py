@@ -139,7 +139,8 @@ class ChoiceSearch:
             for selector, (clause, _) in cycles.items():
                 solver.add([-selector, *clause])
             core = solver.contradicting(list(cycles))
-            for selector in list(core) if len(core) <= _MOST_MINIMISED else ():
-                if selector in core:
-                    core = solver.contradicting([other for other in core if other != selector]) or core
+            if len(core) <= _MOST_MINIMISED:
+                for selector in list(core):
+                    if selector in core:
+                        core = solver.contradicting([other for other in core if other != selector]) or core
         return [cycles[selector][1] for selector in core]

@@ -78,7 +78,9 @@ class _Window:
         """Add the edges of the forced orders. Return how many are new."""
         graph, added = self._graph, 0
         for key, writers in self._writers.items():
-            for first, second in paced(self._forced(key, writers), graph.spend) if len(writers) > 1 else ():
+            if len(writers) < 2:
+                continue
+            for first, second in paced(self._forced(key, writers), graph.spend):
                 for tail, head in graph.edges_of(key, first, second):
                     if head not in graph.after[tail] and not self._reaches(tail, head):
                         added += graph.link(tail, head, WriteOrder(key, first, second, step))

@@ -132,14 +132,14 @@ class KafkaClients:
         self._stopping = threading.Event()
         self._applications = [
             Application(
-                index,
-                clients,
-                connector,
-                clock,
-                recorder,
-                self._stopping,
-                work.prefix,
-                nodes[index] if work.choice.needs_librdkafka else None,
+                index=index,
+                clients=clients,
+                connector=connector,
+                clock=clock,
+                recorder=recorder,
+                stopping=self._stopping,
+                prefix=work.prefix,
+                node=nodes[index] if work.choice.needs_librdkafka else None,
             )
             for index in range(clients)
         ]

@@ -36,6 +36,15 @@ class Process:
         epochs: dict[str, int] | None = None,
     ) -> None:
         """Record an event: an invocation before its request is sent, a completion after the response."""
-        self._recorder.client(self._clock.now_us, type_, f, self._id, key, value, error, epochs)
+        self._recorder.client(
+            time_us=self._clock.now_us,
+            type_=type_,
+            f=f,
+            process=self._id,
+            key=key,
+            value=value,
+            error=error,
+            epochs=epochs,
+        )
         if type_ == INFO:
             self._id += self._clients

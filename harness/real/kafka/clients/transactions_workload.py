@@ -96,7 +96,7 @@ class TransactionsWorkload:
             ending = self._rng.weighted(_ENDINGS if at_us < times.heal_us else _ENDINGS[:2])
             steps = self._steps(client)
             if ending in ("replaced", "long pause"):
-                steps += [["flush"], ["pause", _SHORT_PAUSE_US + self._max_poll_us * (ending == "long pause")]]
+                steps += [["flush"], ["pause", _SHORT_PAUSE_US + (self._max_poll_us if ending == "long pause" else 0)]]
             steps.append(["offsets"])
             if ending != "commit" and self._rng.chance(3, 4):
                 steps.append(["flush"])  # otherwise the records of an aborted transaction rarely reach the log

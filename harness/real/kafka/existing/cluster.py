@@ -280,7 +280,14 @@ class ExistingTarget:
 
     def clients(self, cluster: ExistingCluster, spec: RealRunSpec) -> KafkaClients:
         work = WorkloadPlan(
-            spec, self._shape, self._config, {}, self._per_second, self._prefix, bool(self._producer), self._choice
+            spec=spec,
+            shape=self._shape,
+            config=self._config,
+            topic_config={},
+            per_second=self._per_second,
+            prefix=self._prefix,
+            as_configured=bool(self._producer),
+            choice=self._choice,
         )
         self._load = work.load_header
         return KafkaClients(

@@ -88,14 +88,14 @@ class KafkaTarget:
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
         make = KafkaOnZooKeeper if self.mode == "zk" else KafkaCluster
         return make(
-            sandbox,
-            clock,
-            self._shape,
-            self._class_path,
-            self._settings,
-            self._config,
-            self._producer,
-            self._choice.consumer,
+            sandbox=sandbox,
+            clock=clock,
+            shape=self._shape,
+            class_path=self._class_path,
+            settings=self._settings,
+            config=self._config,
+            producer=self._producer,
+            consumer=self._choice.consumer,
         )
 
     def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Clients:

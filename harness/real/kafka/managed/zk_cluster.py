@@ -48,7 +48,16 @@ class KafkaOnZooKeeper(KafkaCluster):
         producer: Mapping[str, str],
         consumer: Mapping[str, str],
     ) -> None:
-        super().__init__(sandbox, clock, shape, class_path, settings, config, producer, consumer)
+        super().__init__(
+            sandbox=sandbox,
+            clock=clock,
+            shape=shape,
+            class_path=class_path,
+            settings=settings,
+            config=config,
+            producer=producer,
+            consumer=consumer,
+        )
         self.controllers = ()
         self.zookeepers = shape.zookeeper_ids()
         self._ensemble = Ensemble(sandbox, clock, shape, class_path, {})

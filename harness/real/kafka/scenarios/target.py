@@ -62,7 +62,17 @@ class ScenarioTarget(KafkaTarget):
         shape, choice = self._scenario.shape, self._scenario.choice
         if choice.consumer and release_of(class_path).startswith(("2.", "3.")):
             raise InputError(f"--flaw {name}: needs Kafka 4.0 or later")
-        super().__init__("kraft", shape, class_path, _SETTINGS, {}, _PRODUCER, 0, setup, choice)
+        super().__init__(
+            mode="kraft",
+            shape=shape,
+            class_path=class_path,
+            own=_SETTINGS,
+            topic_config={},
+            producer=_PRODUCER,
+            per_second=0,
+            setup=setup,
+            choice=choice,
+        )
         self._load = choice.header
 
     def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Stage:
