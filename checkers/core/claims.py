@@ -53,7 +53,10 @@ APPLICATION = "application"
 
 
 class ClaimId(NamedTuple):
-    """Names a claim. subject: tells claims of one kind apart, such as the pipeline `orders:invoices`."""
+    """Names a claim.
+
+    subject: tells claims of one kind apart, such as the pipeline `orders:invoices`.
+    """
 
     kind: ClaimKind
     subject: str = ""

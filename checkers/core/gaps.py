@@ -54,7 +54,10 @@ _CASES = {
 
 
 class Gap(NamedTuple):
-    """One reason for UNKNOWN. message: one sentence for users."""
+    """One reason for UNKNOWN.
+
+    message: one sentence for users.
+    """
 
     kind: GapKind
     message: str

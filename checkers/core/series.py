@@ -53,7 +53,10 @@ class Series:
         self._first_unknown: Gap | None = None
 
     def add(self, verdict: str, gaps: Sequence[Gap] = (), claims: Iterable[Claim] = (), name: str = "") -> None:
-        """Count a run. name: such as "seed 7"; it comes before the run's gap if that makes the series UNKNOWN."""
+        """Count a run.
+
+        name: such as "seed 7"; it comes before the run's gap if that makes the series UNKNOWN.
+        """
         self.verdicts[verdict] += 1
         if verdict == UNKNOWN and is_by_chance(gaps, self.by_chance):
             self.set_aside[gaps[0].kind] += 1
@@ -94,7 +97,10 @@ class Series:
         return min(MOST_SET_ASIDE * self.runs + MARGIN * deviation, max(0, self.runs - 1))
 
     def conclude(self, own_claims: Iterable[Claim] = ()) -> Conclusion:
-        """Return the verdict on all runs. own_claims: those of the series as a whole, such as a kind of fault."""
+        """Return the verdict on all runs.
+
+        own_claims: those of the series as a whole, such as a kind of fault.
+        """
         claims, own = Claims(), list(own_claims)
         claims.add([*self._claims.values(), *own])
         whole = claims[ClaimId(ClaimKind.COMPLETE_RUN)]

@@ -140,8 +140,10 @@ class BaseChecker(Consumer):
     ) -> None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or an expected loss.
 
-        others: the indexes of earlier events that show it. node, key: what it is about; by default the event's.
-        records: as in `Violation`. is_on_one_branch: as in `Finding`.
+        others: the indexes of earlier events that show it.
+        node, key: what it is about; by default the event's.
+        records: as in `Violation`.
+        is_on_one_branch: as in `Finding`.
         Raises ValueError if the rule is not in `rules`.
         """
         checks = self.checks_of(rule)

@@ -225,7 +225,11 @@ class RecoveryChecker(BaseChecker):
         key: str | None = None,
         cause: Cause = NO_CAUSE,
     ) -> None:
-        """Report what is still wrong at the end. what: a clause. others: the indexes of the events that show it."""
+        """Report what is still wrong at the end.
+
+        what: a clause.
+        others: the indexes of the events that show it.
+        """
         faults = self.state.faults
         assert faults.heal is not None
         assert faults.end is not None

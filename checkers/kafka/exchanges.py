@@ -16,6 +16,9 @@ class ExchangeChecker(BaseChecker):
         return cls.needs.issubset(header.observations or ())
 
     def report_coordinator(self, rule: Rule, did: str, event: ev.KeyedObservation, *others: Event) -> None:
-        """Report what a group's coordinator did in `event`. did: the predicate of the sentence."""
+        """Report what a group's coordinator did in `event`.
+
+        did: the predicate of the sentence.
+        """
         message = f"At {seconds(event.time_us)} coordinator {event.node} of group {event.key} {did}"
         self.report(rule, message, event, [other.index for other in others])

@@ -14,7 +14,8 @@ from fencepost.histories.escaping import printable
 class Undecided:
     """A part (usually one key) that could not be decided within the budget.
 
-    part: the part's name. operations: the number of its operations.
+    part: the part's name.
+    operations: the number of its operations.
     placed: the largest number of returns that a search got past.
     explored: the number of configurations explored.
     reason: the limit that ended the search, such as "the time limit of 60 s".

@@ -8,7 +8,8 @@ from typing import NamedTuple
 class Reason:
     """A known limit of what Kafka promises.
 
-    name: as results show it. description: one sentence for users.
+    name: as results show it.
+    description: one sentence for users.
     is_by_design: Kafka, as it was configured, accepts this loss. `--strict` makes it a violation.
     """
 
@@ -108,7 +109,8 @@ class Cause(NamedTuple):
     """What the history shows about why a finding occurred.
 
     reason: the limit of Kafka's promises that explains it, if any.
-    explanation: for the message. events: the indexes of the events that show the cause.
+    explanation: for the message.
+    events: the indexes of the events that show the cause.
     setting: the setting that permits it, as `name=value`, if any.
     is_flaw: the explanation names a known flaw of Kafka, whose preconditions are in the history.
     """

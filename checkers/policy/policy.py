@@ -14,8 +14,10 @@ from fencepost.histories.header import Header
 
 
 class Finding(NamedTuple):
-    """What the policy needs to know of a finding. events: the indexes of those that show it. key: its subject.
+    """What the policy needs to know of a finding.
 
+    events: the indexes of those that show it.
+    key: its subject.
     is_on_one_branch: it rests only on one branch of the metadata log, so forgotten metadata cannot explain it.
     is_local: it rests on the logs of no partition but `key`.
     """
@@ -29,7 +31,11 @@ class Finding(NamedTuple):
 
 
 class Decision(NamedTuple):
-    """reason: why the finding is an expected loss; None for a violation. before, after: sentences for its message."""
+    """Whether a finding is a violation or an expected loss.
+
+    reason: why the finding is an expected loss; None for a violation.
+    before, after: sentences for its message.
+    """
 
     reason: Reason | None = None
     before: str = ""

@@ -25,7 +25,10 @@ from fencepost.histories import vocabulary as ev
 
 
 class BouncedBrokers:
-    """Tracks the controllers' broker lists. hosted: broker -> partition name -> partition."""
+    """Tracks the controllers' broker lists.
+
+    hosted: broker -> partition name -> partition.
+    """
 
     def __init__(self, view: MetadataView, hosted: dict[int, dict[str, PartitionLedger]]) -> None:
         self._view = view

@@ -11,7 +11,10 @@ R = TypeVar("R", ev.GroupRequest, ev.TxnRequest)
 
 
 class Exchanges(Consumer):
-    """answered: the request of the last response, which is a `GroupRequest` or a `TxnRequest` like that response."""
+    """Pairs the requests that coordinators receive with their responses.
+
+    answered: the request of the last response, which is a `GroupRequest` or a `TxnRequest` like that response.
+    """
 
     def __init__(self) -> None:
         self.answered: Any = None

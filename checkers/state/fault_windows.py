@@ -47,7 +47,8 @@ class FaultEnds(Generic[K]):
     Example: one fault cuts a link from 1 s to 9 s, and another from 2 s to 5 s. If the first ends early at 3 s, the
     link is affected until 5 s.
 
-    until_us: what is affected -> the end of the last effect on it. kinds: -> the kind of fault with that effect.
+    until_us: what is affected -> the end of the last effect on it.
+    kinds: -> the kind of fault with that effect.
     """
 
     def __init__(self) -> None:
@@ -60,7 +61,10 @@ class FaultEnds(Generic[K]):
         return self.until_us.get(key, 0)
 
     def add(self, fault: ev.Injected, affected: Iterable[K], after_us: int = 0, can_remain: bool = False) -> None:
-        """Note a fault whose effect outlasts it by `after_us`. can_remain: a permanent fault never ends here."""
+        """Note a fault whose effect outlasts it by `after_us`.
+
+        can_remain: a permanent fault never ends here.
+        """
         until_us = FOREVER_US if can_remain and fault.remains else fault.time_us + fault.duration_us + after_us
         effect = (until_us, fault.f, fault.fault, after_us)
         for key in affected:

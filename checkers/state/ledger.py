@@ -33,7 +33,10 @@ from fencepost.histories.header import Header
 
 
 class RecordLoss(NamedTuple):
-    """Committed records that a leader started without. nowhere: those of them that no replica has any more."""
+    """Committed records that a leader started without.
+
+    nowhere: those of them that no replica has any more.
+    """
 
     partition: PartitionLedger
     start: LeaderStart
@@ -45,7 +48,10 @@ class RecordLoss(NamedTuple):
 
 
 class Ledger(ReplicaState):
-    """Takes each event after the metadata view. losses: those found since the last `drain`."""
+    """Takes each event after the metadata view.
+
+    losses: those found since the last `drain`.
+    """
 
     def __init__(self, header: Header, view: MetadataView, policy: Policy, voters_can_change: bool) -> None:
         super().__init__(header, view, voters_can_change)

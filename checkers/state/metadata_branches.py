@@ -26,8 +26,9 @@ class _Batch:
 
 
 class MetadataBranches(Consumer):
-    """has_forked: after a loss of synced metadata, a batch was committed that does not follow the one before it.
+    """Follows the metadata log through the forks that a loss of synced data can cause.
 
+    has_forked: after a loss of synced metadata, a batch was committed that does not follow the one before it.
     agreed: the `recovered` at which all nodes were at the end of one branch, unless the log has forked since.
     """
 

@@ -31,7 +31,10 @@ PRE_MIGRATION = 2
 
 
 class Registration(NamedTuple):
-    """A broker's registration. offset: the offset of the record that registered this incarnation."""
+    """A broker's registration.
+
+    offset: the offset of the record that registered this incarnation.
+    """
 
     broker_epoch: int
     incarnation: str
@@ -47,7 +50,10 @@ class Registration(NamedTuple):
 
 @dataclass(slots=True)
 class PartitionMetadata:
-    """A partition's committed metadata. adding, removing: the replicas of a reassignment in progress."""
+    """A partition's committed metadata.
+
+    adding, removing: the replicas of a reassignment in progress.
+    """
 
     replicas: tuple[int, ...]
     isr: tuple[int, ...]
@@ -127,7 +133,10 @@ class BrokerChange:
 
 
 class Removal(NamedTuple):
-    """When a topic was removed. event: the index of the event."""
+    """When a topic was removed.
+
+    event: the index of the event.
+    """
 
     event: int
     time_us: int
@@ -164,12 +173,13 @@ class MetadataView(Consumer):
 
     next_offset: the offset after the last applied record.
     elections: (partition, leader epoch) -> the election.
-    removed: topic id -> its removal. created: topic id -> the index of the event that created it.
+    removed: topic id -> its removal.
+    created: topic id -> the index of the event that created it.
     registered: index of a `metadata-applied` -> the brokers that registered in its batch.
     contradicted: the index of the first event whose records contradict earlier ones, or None.
     forgotten: the ids of the older topics that are named in such records, or in those that the quorum has forgotten.
     lowest_min_isr: topic id -> the lowest min.insync.replicas that the topic has had, if the history shows one. The
-    lowest value counts, because a broker may not know the latest change.
+        lowest value counts, because a broker may not know the latest change.
     highest_min_isr: likewise the highest.
     created_us: partition -> when it was created.
     unregistered: broker -> the event that unregistered it, until it registers again.

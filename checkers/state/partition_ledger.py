@@ -18,7 +18,8 @@ class LeaderView:
     event: the index of its `leader-start`.
     partition_epoch: None if the leader has reported a newer ISR, but not yet the partition epoch of that ISR.
     known_epoch: the last partition epoch that it has reported.
-    isr: the committed ISR, as the leader knows it. maximal: the ISR including pending changes.
+    isr: the committed ISR, as the leader knows it.
+    maximal: the ISR including pending changes.
     running: the process is alive, and the replica has not been stopped.
     exempt: the members that had a disk fault. They may lack records while this ISR lists them.
     """
@@ -75,7 +76,8 @@ class KnownLoss(NamedTuple):
     """A loss that is not reported again: the earlier records that the leader of `start` lacked.
 
     only: limits the loss to these entries; None for all of them.
-    excused: the loss is expected, and not a violation. explanation: its cause, for messages.
+    excused: the loss is expected, and not a violation.
+    explanation: its cause, for messages.
     entries: the committed entries that were missing when it was recorded.
     """
 
@@ -136,13 +138,16 @@ class CommitMark:
 
 @dataclass(slots=True, eq=False)
 class PartitionLedger:
-    """One partition of one topic id. name: "orders-0/<topic id>". key: "orders-0".
+    """One partition of one topic id.
 
+    name: "orders-0/<topic id>".
+    key: "orders-0".
     committed: the entries below the high watermark of the newest elected leader, while its ISR was large enough.
     acknowledged_only: acknowledged entries that are not in `committed` (yet), such as those of a replaced leader.
-    known_losses: the losses found so far. pending: leaders that lack records and whose election is not reported yet.
+    known_losses: the losses found so far.
+    pending: leaders that lack records and whose election is not reported yet.
     below_minimum: entry acknowledged with acks=all while the ISR was below min.insync.replicas -> that ISR. The loss of
-    such an entry is never expected.
+        such an entry is never expected.
     forks: where the replicas may differ. After a fork, equal records at later offsets are different `LogEntry` objects.
     """
 

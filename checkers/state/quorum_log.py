@@ -19,7 +19,11 @@ QUORUM_STATE = "quorum-state"
 
 @dataclass(slots=True)
 class Batch:
-    """A batch of the metadata log. end: exclusive. event: the index of the event that wrote it."""
+    """A batch of the metadata log.
+
+    end: exclusive.
+    event: the index of the event that wrote it.
+    """
 
     base: int
     end: int
@@ -115,7 +119,10 @@ class VoterLog:
 
 @dataclass(slots=True)
 class Commit:
-    """A leader's report that `voters` have committed all offsets below `end`. last: the last committed batch."""
+    """A leader's report that `voters` have committed all offsets below `end`.
+
+    last: the last committed batch.
+    """
 
     end: int
     epoch: int

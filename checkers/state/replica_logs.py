@@ -96,8 +96,10 @@ class ReplicaLog:
     """One replica's log.
 
     high_watermark: the last one that the replica reported; None while its process is down.
-    hosted: the broker currently has the replica. deleted: the broker has deleted it at least once.
-    faults: all disk faults, oldest first. outstanding: those whose offsets the log has not reached again.
+    hosted: the broker currently has the replica.
+    deleted: the broker has deleted it at least once.
+    faults: all disk faults, oldest first.
+    outstanding: those whose offsets the log has not reached again.
     absent: the offsets whose records compaction has removed. `entries` still has them.
     compacted: offset -> the entry that was last absent there. Followers skip these, perhaps after a later truncation.
     """

@@ -28,9 +28,10 @@ class ReplicaState(Consumer):
     """The replicas' logs and the leaders of each partition.
 
     view: the committed metadata.
-    partitions: by name ("orders-0/<topic id>"). named: by key ("orders-0"), for the newest topic with that name.
+    partitions: by name ("orders-0/<topic id>").
+    named: by key ("orders-0"), for the newest topic with that name.
     bounced_brokers: the disk faults that ZooKeeper-mode controllers noticed. None while a KRaft quorum owns the
-    metadata.
+        metadata.
     """
 
     def __init__(self, header: Header, view: MetadataView, voters_can_change: bool) -> None:

@@ -16,9 +16,11 @@ CLAIM_EVENTS = (ev.ControllerClaimed, ev.ControllerRenounced)
 
 
 class Node(NamedTuple):
-    """A node. start, stop: the latest of each. The other fields are about its current process.
+    """A node.
 
-    quorum: its state in the metadata quorum or in ZooKeeper's ensemble. claim: set while it acts as the controller.
+    start, stop: the latest of each. The other fields are about its current process.
+    quorum: its state in the metadata quorum or in ZooKeeper's ensemble.
+    claim: set while it acts as the controller.
     controller_epoch: the one that it has claimed, or knows from a ZooKeeper-mode controller.
     """
 
@@ -67,7 +69,8 @@ class Controller(NamedTuple):
     """The cluster's controller: the node of the newest claim, or None once that has resigned or stopped.
 
     In a migration the quorum is in charge from its first write to ZooKeeper until the operator deletes /controller.
-    waiting_voters: the quorum's controllers, until that write. waiting: the claim of the active one among them.
+    waiting_voters: the quorum's controllers, until that write.
+    waiting: the claim of the active one among them.
     """
 
     on_zookeeper: bool
@@ -96,8 +99,10 @@ class Controller(NamedTuple):
 class Replica(NamedTuple):
     """A broker's role for one partition.
 
-    role: `LEADER`, `FOLLOWER`, or "" if it does not serve the partition. start, epoch: those of its last role.
-    isr: the committed ISR as a leader knows it. is_coordinator: it has loaded the partition's groups.
+    role: `LEADER`, `FOLLOWER`, or "" if it does not serve the partition.
+    start, epoch: those of its last role.
+    isr: the committed ISR as a leader knows it.
+    is_coordinator: it has loaded the partition's groups.
     """
 
     role: str = ""
@@ -131,7 +136,10 @@ Replicas = Mapping[int, Replica]
 
 
 def replicas_after(replicas: Replicas, event: ev.Observation, is_down: Callable[[int], bool]) -> Replicas:
-    """Return the replicas of a partition after an event. is_down: whether a broker is down at that event."""
+    """Return the replicas of a partition after an event.
+
+    is_down: whether a broker is down at that event.
+    """
     if isinstance(event, ev.NodeStopped) and event.node not in replicas:
         return replicas
     if not isinstance(event, ev.LeaderSeen):

@@ -28,12 +28,15 @@ class SharedState:
     """What the history has shown so far. Read the parts through this object each time, and do not change them.
 
     timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
-    metadata: the committed brokers, topics and partitions. voters: the voters of the metadata quorum.
+    metadata: the committed brokers, topics and partitions.
+    voters: the voters of the metadata quorum.
     branches: the metadata log of a quorum that has forgotten committed records.
-    ledger: the replicas' logs, and the committed and lost records. faults: what they affect.
-    transactions: what clients saw of them. transaction_logs: their records, markers and states in the logs.
-    exchanges: the requests to coordinators, and their responses. requests: the deletions and unclean elections
-    that administrators asked for.
+    ledger: the replicas' logs, and the committed and lost records.
+    faults: what they affect.
+    transactions: what clients saw of them.
+    transaction_logs: their records, markers and states in the logs.
+    exchanges: the requests to coordinators, and their responses.
+    requests: the deletions and unclean elections that administrators asked for.
 
     A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.
     """

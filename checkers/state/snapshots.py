@@ -19,7 +19,10 @@ _CHANGES = (ev.LogOpened, ev.LogAppend, ev.LogCompacted, ev.LogTruncate, ev.Disk
 
 
 class Log(NamedTuple):
-    """One replica's log. entries: later snapshots may share and extend the list, so read only below `end`."""
+    """One replica's log.
+
+    entries: later snapshots may share and extend the list, so read only below `end`.
+    """
 
     topic_id: str | None = None
     entries: Sequence[LogEntry] = ()
@@ -96,9 +99,11 @@ class LogSnapshots:
 
 
 class Metadata(NamedTuple):
-    """The committed metadata. partitions: by key, such as "orders-0".
+    """The committed metadata.
 
-    changed: partition or broker -> the event that last changed or removed it. deletions: by topic id.
+    partitions: by key, such as "orders-0".
+    changed: partition or broker -> the event that last changed or removed it.
+    deletions: by topic id.
     """
 
     partitions: Mapping[str, PartitionMetadata] = EMPTY
@@ -108,7 +113,10 @@ class Metadata(NamedTuple):
 
 
 class MetadataSnapshots:
-    """Takes the events of `KINDS`. merge: turns the two metadata logs of a migration into one."""
+    """Takes the events of `KINDS`.
+
+    merge: turns the two metadata logs of a migration into one.
+    """
 
     KINDS = (ev.MetadataApplied, ev.MigrationStep)
 

@@ -34,7 +34,8 @@ def first_expected(causes: Iterable[Cause]) -> Cause:
 class Survivors:
     """The cluster at the moment at which this is created.
 
-    failed: the failed nodes. brokers: the surviving brokers.
+    failed: the failed nodes.
+    brokers: the surviving brokers.
     unregistered: broker -> the event that unregistered it on request. A process registers only once.
     """
 

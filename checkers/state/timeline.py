@@ -52,8 +52,9 @@ E = TypeVar("E", bound=Event)
 
 
 class Timeline(EventIndex):
-    """The state of one cluster over time. merge: turns the two metadata logs of a migration into one.
+    """The state of one cluster over time.
 
+    merge: turns the two metadata logs of a migration into one.
     quorum: the nodes that can be controllers of the metadata quorum.
     """
 

@@ -25,7 +25,10 @@ OPEN = (ONGOING, *PREPARED)
 
 
 class Written:
-    """A record that a leader appended. replicated: the first event in which a leader's high watermark covered it."""
+    """A record that a leader appended.
+
+    replicated: the first event in which a leader's high watermark covered it.
+    """
 
     __slots__ = ("entry", "event", "partition", "producer_epoch", "producer_id", "replicated")
 
@@ -53,7 +56,8 @@ class Written:
 class Appended(Written):
     """A transactional record, or a marker.
 
-    verdict, coordinator_epoch: those of a marker. previous: the same producer's record or marker before it in the log.
+    verdict, coordinator_epoch: those of a marker.
+    previous: the same producer's record or marker before it in the log.
     ended_by: for a record, the markers that ended it. A marker may be truncated, so there can be several.
     """
 
@@ -92,7 +96,10 @@ class Appended(Written):
 
 
 class State(Written):
-    """A state of a transactional id. previous: the id's state before it in the coordinator's log."""
+    """A state of a transactional id.
+
+    previous: the id's state before it in the coordinator's log.
+    """
 
     __slots__ = ("name", "partitions", "previous", "why")
     event: ev.TxnStateWritten
@@ -118,7 +125,9 @@ class State(Written):
 class TransactionLogs(Consumer):
     """Takes each event after the ledger, and none unless the header announces transactions.
 
-    appended: by entry. states: by transactional id, in the order of time. ids: producer id -> transactional id.
+    appended: by entry.
+    states: by transactional id, in the order of time.
+    ids: producer id -> transactional id.
     """
 
     def __init__(self, header: Header, ledger: Ledger) -> None:

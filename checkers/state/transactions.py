@@ -26,7 +26,11 @@ class Call(NamedTuple, Generic[_E]):
 
 
 class Transaction:
-    """A completed `txn`. id: the transactional id. version: of the transaction protocol, or 0 if it is not known."""
+    """A completed `txn`.
+
+    id: the transactional id.
+    version: of the transaction protocol, or 0 if it is not known.
+    """
 
     __slots__ = ("completion", "id", "invocation", "version")
 
@@ -55,7 +59,10 @@ class Transaction:
 
 
 class Read(NamedTuple):
-    """The records that one poll or final read returned from one partition. until_us: it had returned by then."""
+    """The records that one poll or final read returned from one partition.
+
+    until_us: it had returned by then.
+    """
 
     partition: str
     records: Sequence[tuple[int, str]]
@@ -77,9 +84,12 @@ class FinalReadCommitted(NamedTuple):
 class Transactions(Consumer):
     """Takes no events unless the header announces transactions.
 
-    all: the transactions, in the order of their completions. writers: record -> the transaction that sent it.
-    plain: the records of plain producers -> their `produce`. initialised: the `init-transactions` that succeeded.
-    final_reads: by partition. final_offsets: by group.
+    all: the transactions, in the order of their completions.
+    writers: record -> the transaction that sent it.
+    plain: the records of plain producers -> their `produce`.
+    initialised: the `init-transactions` that succeeded.
+    final_reads: by partition.
+    final_offsets: by group.
     timed_out: the last `txn` or `init-transactions` that blocked its client until a timeout.
     """
 

@@ -14,7 +14,10 @@ from fencepost.histories.event import FAIL, INVOKE
 
 
 class UncleanElection(NamedTuple):
-    """A request that has not failed. end: the index of the event from which no record that is sent can be affected."""
+    """A request that has not failed.
+
+    end: the index of the event from which no record that is sent can be affected.
+    """
 
     asked: ev.ElectLeader
     end: int

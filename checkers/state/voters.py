@@ -18,8 +18,9 @@ VOTERS = "raft-voters"
 
 
 class VoterSets(Consumer):
-    """known: every node that has ever been a voter.
+    """Follows which controllers are the quorum's voters.
 
+    known: every node that has ever been a voter.
     can_change: the voter set is stored in the log, and voters are identified by their directories.
     """
 

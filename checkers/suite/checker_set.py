@@ -27,7 +27,8 @@ class _Route:
     """Where the events of one kind go.
 
     events: those that have taken it.
-    handlers: in the order of their calls. owners: for each, a checker or the name of a part of the shared state.
+    handlers: in the order of their calls.
+    owners: for each, a checker or the name of a part of the shared state.
     """
 
     __slots__ = ("events", "handlers", "owners")

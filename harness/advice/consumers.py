@@ -21,7 +21,10 @@ _ALIASES = {"largest": "latest", "end": "latest", "smallest": "earliest", "begin
 
 
 def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[str, str]]:
-    """Return (cause, explanation) pairs, then the effect of the reset. auto_offset_reset: None if no file sets it."""
+    """Return (cause, explanation) pairs, then the effect of the reset.
+
+    auto_offset_reset: None if no file sets it.
+    """
     spec, table = advice.groups[0].subject.spec, advice.table
     minutes = int(spec.properties.get(RETENTION, DEFAULT_RETENTION_MINUTES))
     since = "it has had no members" if advice.release.version >= (2, 1) else "it has not committed them"

@@ -90,7 +90,10 @@ class Copies:
         }
 
     def note_destroyed(self, broker: int, before: set[str]) -> None:
-        """Drop the copies that a fault destroyed on the broker. before: the result of `on_disk` before the fault."""
+        """Drop the copies that a fault destroyed on the broker.
+
+        before: the result of `on_disk` before the fault.
+        """
         for record in before - self.on_disk(broker):
             self._held[record].pop(broker, None)
             self.damaged.add(broker)

@@ -14,8 +14,10 @@ from fencepost.model.configuration.effective import EffectiveConfig
 class Waits(NamedTuple):
     """Time limits that follow from the configuration.
 
-    step_us: the interval between two checks or attempts. answer_us: the time for a healthy broker to answer.
-    detect_us: the time for the controller to notice a dead broker. election_us: the time to elect a new controller.
+    step_us: the interval between two checks or attempts.
+    answer_us: the time for a healthy broker to answer.
+    detect_us: the time for the controller to notice a dead broker.
+    election_us: the time to elect a new controller.
     resume_us: the sum of all timeouts that can delay the return of a service.
     """
 

@@ -20,9 +20,11 @@ _OPEN_END_US = 1 << 50
 
 
 class Driver:
-    """One run. step_us: how often `wait` checks its condition between answers to clients.
+    """One run.
 
-    answers: the completions of each client. skipped: why faults were not injected.
+    step_us: how often `wait` checks its condition between answers to clients.
+    answers: the completions of each client.
+    skipped: why faults were not injected.
     """
 
     def __init__(self, spec: RunSpec, step_us: int) -> None:

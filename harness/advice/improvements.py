@@ -27,7 +27,8 @@ RECORDS_KEPT, OFFSETS_KEPT, COPY_LEFT = "records-kept", "offsets-kept", "copy-le
 class Improvement:
     """Changes that help, on top of the improvements before them. The other fields are names of rows.
 
-    saves: nothing is lost any more. deduplicates: no more duplicates.
+    saves: nothing is lost any more.
+    deduplicates: no more duplicates.
     softens: row -> how its loss gets milder: `RECORDS_KEPT`, `OFFSETS_KEPT` or `COPY_LEFT`.
     stops_writes, stops_groups: the service used to resume by itself, and now waits for the repair.
     slows: row -> how long writes are interrupted now, in virtual microseconds, if that is longer than before.
@@ -43,7 +44,10 @@ class Improvement:
 
 
 class Search:
-    """Looks for improvements of one subject. cases, table: what was simulated without changes, and its outcomes."""
+    """Looks for improvements of one subject.
+
+    cases, table: what was simulated without changes, and its outcomes.
+    """
 
     def __init__(self, simulator: Simulator, subject: Subject, release: Release, cases: Cases, table: Table) -> None:
         self._simulator, self._subject = simulator, subject
@@ -144,7 +148,11 @@ def _is_better(after: RowResult, before: RowResult) -> bool:
 
 
 def _compare(step: tuple[Change, ...], state: Table, better: Table, before: Table, after: Table) -> Improvement:
-    """state, better: the rows that improve, before and after. before, after: the rows that measure availability."""
+    """Return what a step of changes gains and costs.
+
+    state, better: the rows that improve, before and after.
+    before, after: the rows that measure availability.
+    """
     both = [(name, before[name], row) for name, row in after.items() if name in before]
     less_lost = [name for name, row in better.items() if _losses(row) != _losses(state[name])]
     return Improvement(

@@ -64,7 +64,10 @@ def _have_transactions(spec: RunSpec, clients: list[GivenProperties]) -> bool:
 def circumstances_of(
     release: Release, description: Description, topics: GivenProperties, has_consumers: bool
 ) -> Circumstances:
-    """topics: the properties of --topic-config."""
+    """Collect what is known about the cluster besides its simulated settings.
+
+    topics: the properties of --topic-config.
+    """
     of_nodes = [item for _, properties in description.nodes for item in {one.name: one for one in properties}.values()]
     given = (*of_nodes, *description.unmodelled, *description.zookeeper_properties, *topics.items.values())
     partly_shown = (topic.name for topic in description.topics if 0 < len(topic.placement) < (topic.partitions or 0))

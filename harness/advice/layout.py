@@ -22,8 +22,10 @@ class Layout:
     """Nodes by position.
 
     replicas, offsets: the replicas of the two partitions, the leader first. offsets is empty if the cluster has too few
-    brokers to create __consumer_offsets. quorum: the KRaft voters or ZooKeeper servers.
-    controllers: the nodes that can be the active controller. racks: of each position.
+        brokers to create __consumer_offsets.
+    quorum: the KRaft voters or ZooKeeper servers.
+    controllers: the nodes that can be the active controller.
+    racks: of each position.
     log_dirs: how many log directories each broker has.
     """
 

@@ -32,8 +32,10 @@ CONTROLLER = "the active controller"
 class CrashEffect(NamedTuple):
     """The effect of a node that crashes as a step begins. The field names are those of the JSON output.
 
-    who: the node's role. leaderless_us: the longest time for which a partition had no leader.
-    frozen_us: the time for which metadata could not change. until_back: the outage lasts until the node is back.
+    who: the node's role.
+    leaderless_us: the longest time for which a partition had no leader.
+    frozen_us: the time for which metadata could not change.
+    until_back: the outage lasts until the node is back.
     """
 
     who: str
@@ -51,7 +53,8 @@ class CrashEffect(NamedTuple):
 class MigrationAdvice:
     """The answer of `advise --migration`.
 
-    measured: the numbers of partitions that were simulated. figures_us: as in `Migration.figures_us`.
+    measured: the numbers of partitions that were simulated.
+    figures_us: as in `Migration.figures_us`.
     crashes: the effects of a crash at each step, the worst first.
     """
 

@@ -9,7 +9,11 @@ from fencepost.histories.plurals import count
 
 
 class Step(NamedTuple):
-    """does: what the operator or the cluster does. back: how to roll back to ZooKeeper after this step."""
+    """One step of a migration, as the operator reads it.
+
+    does: what the operator or the cluster does.
+    back: how to roll back to ZooKeeper after this step.
+    """
 
     does: str
     back: str

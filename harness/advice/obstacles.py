@@ -48,9 +48,12 @@ _MOST_NAMED = 3
 
 @dataclass(frozen=True, slots=True)
 class Obstacle:
-    """text: what is wrong, and what to do. headline: the same in a few words, if it is worse than any loss.
+    """A problem of the cluster that no simulated failure shows.
 
-    gap: why `rows` cannot pass. voids: their simulated losses mean nothing either.
+    text: what is wrong, and what to do.
+    headline: the same in a few words, if it is worse than any loss.
+    gap: why `rows` cannot pass.
+    voids: their simulated losses mean nothing either.
     writes_us, groups_us: the downtime in every row, if the service does not work even without a failure.
     changes: the values that remove it, if it has any. `text` is then only the reason for them.
     """
@@ -75,7 +78,8 @@ class Obstacle:
 class Circumstances:
     """What is known of the cluster besides its subjects.
 
-    unmodelled: the names of the nodes' settings that the model does not have. has_consumers: their settings are given.
+    unmodelled: the names of the nodes' settings that the model does not have.
+    has_consumers: their settings are given.
     partly_shown: the topics of which some partitions are described, and others not.
     is_minimum_unsure: min.insync.replicas is that of the brokers' files, and the controllers' may apply instead.
     """
@@ -101,7 +105,10 @@ def setting_names(subject: Subject) -> tuple[str, str]:
 
 
 def obstacles(subject: Subject, known: Circumstances, table: Table) -> list[Obstacle]:
-    """The obstacles of a subject, worst first. table: its simulated rows."""
+    """The obstacles of a subject, worst first.
+
+    table: its simulated rows.
+    """
     found = [*_unmodelled(subject, known), *_not_given(subject, known)]
     if not any(one.voids for one in found):
         found += _of_topics(subject, subject.state, known, table) if subject.state else ()

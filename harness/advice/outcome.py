@@ -28,9 +28,12 @@ class FailureOutcome:
 
     offsets: None if no offset was committed.
     writes_us, groups_us, controller_us: the longest downtime; None if it was not measured.
-    copies: the fewest brokers that held a record when it was acknowledged. example: one loss, in words.
-    spec: repeats the run, if it lost data. rule: the rule that the loss broke, if checkers read the run.
-    other_rules: rules that a run without a loss broke. faults: the kinds of random faults before a loss.
+    copies: the fewest brokers that held a record when it was acknowledged.
+    example: one loss, in words.
+    spec: repeats the run, if it lost data.
+    rule: the rule that the loss broke, if checkers read the run.
+    other_rules: rules that a run without a loss broke.
+    faults: the kinds of random faults before a loss.
     is_set_aside: none of its random faults was injected.
     """
 

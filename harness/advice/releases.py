@@ -18,7 +18,12 @@ _LATEST_MAJOR = 4
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """name: as given, such as "3.7.1". version: major and minor. source: where it was given; None for the default."""
+    """The release of Kafka whose defaults apply.
+
+    name: as given, such as "3.7.1".
+    version: major and minor.
+    source: where it was given; None for the default.
+    """
 
     name: str
     version: Version

@@ -65,7 +65,10 @@ def _survives_disk_loss(row: str, table: Table) -> bool:
 
 
 def with_facts(table: Table, deployment: Deployment, of_machines: Table) -> dict[str, RowResult]:
-    """The table with a gap in each row that lacks a fact. of_machines: the failures of whole machines, by row."""
+    """The table with a gap in each row that lacks a fact.
+
+    of_machines: the failures of whole machines, by row.
+    """
     rows = dict(table)
     for name in FactName:
         failing = [fact for fact in deployment.failing(name) if fact.holds is None or name not in SIMULATED_IF_FALSE]

@@ -11,7 +11,8 @@ _THREE = "needs at least 3 replicas"
 class Row:
     """One kind of failure.
 
-    needs: why a cluster may not have this row. threat: its name in the JSON field `threats`, if it is listed there.
+    needs: why a cluster may not have this row.
+    threat: its name in the JSON field `threats`, if it is listed there.
     """
 
     name: str

@@ -35,7 +35,10 @@ class Clients:
         self.hop_us = driver.cluster.simulation.physics.link_latency_us
 
     def write(self, confirmed: bool = False) -> dict[str, Any]:
-        """A write as the user's producers send it. confirmed: with acks=1 in place of 0, to learn if it succeeds."""
+        """A write as the user's producers send it.
+
+        confirmed: with acks=1 in place of 0, to learn if it succeeds.
+        """
         acks = self._producer.required_acks
         return {
             "f": "produce",

@@ -27,7 +27,10 @@ _KEY_KINDS = (CRASH, POWER, DISK)
 
 
 class Hit(NamedTuple):
-    """A fault on the node at a position. directory: for a log directory, its index or a partition in it."""
+    """A fault on the node at a position.
+
+    directory: for a log directory, its index or a partition in it.
+    """
 
     kind: str
     position: int
@@ -44,7 +47,8 @@ class Hit(NamedTuple):
 class Scenario:
     """One failure. Each step comes just after an acknowledgement. Nodes are repaired in the order in which they failed.
 
-    last: faults that begin at once. earlier: faults that come before, one after the other.
+    last: faults that begin at once.
+    earlier: faults that come before, one after the other.
     active: the position of the active controller at the start.
     is_settled: the cluster has adjusted to the earlier faults, and page caches are written back, before the last come.
     is_rolling: each of the earlier faults is repaired before the next.
@@ -60,7 +64,10 @@ class Scenario:
 
 
 class Entry(NamedTuple):
-    """A scenario of a row. is_key: one of the few that together have the worst outcome of the row."""
+    """A scenario of a row.
+
+    is_key: one of the few that together have the worst outcome of the row.
+    """
 
     row: str
     scenario: Scenario

@@ -34,7 +34,11 @@ _ACTIONS, _GATES, _TABLE, _END = range(4)
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """verdict: what colours it. is_command: it is meant to be copied, so it is not wrapped."""
+    """One line of the answer's first screen.
+
+    verdict: what colours it.
+    is_command: it is meant to be copied, so it is not wrapped.
+    """
 
     text: str
     verdict: str | None = None
@@ -44,8 +48,11 @@ class Line:
 
 @dataclass(frozen=True, slots=True)
 class Surroundings:
-    """cluster: its release and nodes. notes: what was assumed, most important first. replay: a command, or None.
+    """What the first screen says besides the table and the changes.
 
+    cluster: its release and nodes.
+    notes: what was assumed, most important first.
+    replay: a command, or None.
     times: the factor by which times were shortened.
     """
 
@@ -77,7 +84,10 @@ class _Page:
         ]
 
     def add(self, part: int, lines: Sequence[Line], reserve: int | None = None) -> bool:
-        """Add lines. reserve: add them only if so many lines stay free."""
+        """Add lines.
+
+        reserve: add them only if so many lines stay free.
+        """
         size = sum(1 + max(0, len(line.text) - 1) // self.width for line in (*self.lines(), *lines))
         # A narrower terminal gets the same content in more lines.
         if reserve is not None and size + reserve > MOST_LINES * max(WIDTH, self.width) // self.width:
@@ -186,7 +196,10 @@ def _stop(row: RowResult, time_us: int | None) -> str | None:
 
 
 def _condensed(table: dict[str, RowResult], times: int, page: _Page, columns: int, most: int | None) -> list[Line]:
-    """Rows with the same outcome share a line. columns, most: as in `_TABLE_FORMS`."""
+    """Rows with the same outcome share a line.
+
+    columns, most: as in `_TABLE_FORMS`.
+    """
 
     def downtimes_us(row: RowResult) -> tuple[int | None, ...]:
         return (row.writes_us, row.groups_us)[:columns]

@@ -38,7 +38,10 @@ class Simulator:
         self.lost: str | None = None
 
     def table(self, subject: Subject, cases: Cases, doing: str) -> dict[str, RowResult]:
-        """Return the rows with the outcomes of their cases, in the same order. doing: the text of the progress line."""
+        """Return the rows with the outcomes of their cases, in the same order.
+
+        doing: the text of the progress line.
+        """
         layout = layout_of(subject)
         cluster = (json.dumps(replace(subject.spec, sources={}).to_data(), sort_keys=True), layout)
         new = [case for case in _distinct(cases.values()) if (cluster, case) not in self._done]

@@ -29,9 +29,12 @@ _STEP_US = 100_000
 
 @dataclass(slots=True)
 class Stalls:
-    """times_us: case -> its stall, at most `LIMIT_US`. problems: "transactions" or "groups" -> why it is not measured.
+    """How long transactions stand still after each failure.
 
-    properties: the effective settings of brokers and consumers. timeout_us: the producers' transaction.timeout.ms.
+    times_us: case -> its stall, at most `LIMIT_US`.
+    problems: "transactions" or "groups" -> why it is not measured.
+    properties: the effective settings of brokers and consumers.
+    timeout_us: the producers' transaction.timeout.ms.
     """
 
     properties: dict[str, str]
@@ -45,7 +48,10 @@ class _NotMeasuredError(Exception):
 
 
 def measure_stalls(spec: RunSpec, is_shortened: bool) -> Stalls:
-    """Simulate the cases. is_shortened: the spec's times stand for longer ones, which are then used."""
+    """Simulate the cases.
+
+    is_shortened: the spec's times stand for longer ones, which are then used.
+    """
     profile = {SHORTENED: AS_CONFIGURED, "campaign": "kafka-defaults"}[spec.profile] if is_shortened else spec.profile
     kafka = config_of(spec).kafka
     replicas = max(

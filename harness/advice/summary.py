@@ -37,8 +37,10 @@ _WORDS = {
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """risk: one of the levels above. verdict: VALID if no change is needed.
+    """The answer in brief: how easily data is lost, and what to do.
 
+    risk: one of the levels above.
+    verdict: VALID if no change is needed.
     needed, optional: the changes, a sentence each, cheapest first.
     """
 
@@ -58,7 +60,10 @@ class Summary:
 
 
 def summary_of(advice: Advice, without_effect: Sequence[str], remedies: Remedies) -> Summary:
-    """without_effect: remarks on settings that have no effect."""
+    """Return the answer's first line and the actions that follow it.
+
+    without_effect: remarks on settings that have no effect.
+    """
     found = [one for group in advice.groups for one in group.obstacles if not one.changes]
     first = [
         *fault_lines(advice.deployment),

@@ -77,7 +77,11 @@ class Remark(NamedTuple):
 
 
 class Past(Timeline):
-    """The timeline of a whole history. end_us: the time of its last event. session_owners: by ZooKeeper session."""
+    """The timeline of a whole history.
+
+    end_us: the time of its last event.
+    session_owners: by ZooKeeper session.
+    """
 
     def __init__(self, header: Header, events: Sequence[Event]) -> None:
         super().__init__(header, MergedMetadataLog(header) if header.mode == "migration" else None)

@@ -53,8 +53,9 @@ _NOT_IN_MODE = {
 
 @dataclass(slots=True)
 class Configuration:
-    """All Kafka and ZooKeeper properties that the user gave. source: the name of the nodes' files in errors.
+    """All Kafka and ZooKeeper properties that the user gave.
 
+    source: the name of the nodes' files in errors.
     description: the cluster as it was read. It may hold secrets.
     """
 

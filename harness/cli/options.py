@@ -28,8 +28,9 @@ DEFAULT_CLIENTS = 6
 class Option:
     """The declaration of an option. As a decorator, it adds the option to a command.
 
-    names: its flags, and perhaps its parameter's name, with spaces between them. unset: what applies without it, if
-    that is not a fixed value. settings: further arguments of `click.option`.
+    names: its flags, and perhaps its parameter's name, with spaces between them.
+    unset: what applies without it, if that is not a fixed value.
+    settings: further arguments of `click.option`.
     """
 
     def __init__(self, names: str, kind: Any, meaning: str, unset: str = "", **settings: Any) -> None:

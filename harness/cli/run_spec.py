@@ -58,9 +58,11 @@ class RunOptions(NamedTuple):
     topics: the user's topics, without Kafka's internal ones.
     weak_partitions: the partitions that are less safe than their topic's settings suggest.
     release: the user's Kafka release, such as "3.7" or "3.7.1", if the input shows it.
-    auto_offset_reset: the consumers' setting, if their file is given. notes: what was assumed or left out.
+    auto_offset_reset: the consumers' setting, if their file is given.
+    notes: what was assumed or left out.
     preconditions: the preconditions of a migration that the brokers do not meet.
-    is_ephemeral: some nodes have no persistent volume. configuration: all that was read, for `advise`.
+    is_ephemeral: some nodes have no persistent volume.
+    configuration: all that was read, for `advise`.
     """
 
     spec: RunSpec

@@ -25,7 +25,10 @@ class _Value(click.ParamType):  # type: ignore[type-arg]  # not generic in older
 
 
 class Text(click.types.StringParamType):
-    """Any text. form: how the help shows it, such as NAME=VALUE."""
+    """Any text.
+
+    form: how the help shows it, such as NAME=VALUE.
+    """
 
     def __init__(self, form: str) -> None:
         self.name = form
@@ -79,7 +82,10 @@ _MODE_WORDS = {"zookeeper": ("zk",), "raft": ("kraft",), "kip-500": ("kraft",)}
 
 
 class Name(_Value):
-    """A name with tab completion; the code that uses it validates it. many: a comma-separated list is allowed."""
+    """A name with tab completion; the code that uses it validates it.
+
+    many: a comma-separated list is allowed.
+    """
 
     def __init__(self, name: str, names: Names, example: str, many: bool = False) -> None:
         super().__init__(name, example)

@@ -47,7 +47,10 @@ _ROLES = {rule.name: guarantee.role for rule, guarantee in GUARANTEES.items()}
 
 
 class Summary(NamedTuple):
-    """A request and its response. sent_us: when it and the equal ones after it were sent."""
+    """A request and its response.
+
+    sent_us: when it and the equal ones after it were sent.
+    """
 
     instance: int
     broker: int

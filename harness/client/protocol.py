@@ -93,7 +93,10 @@ class Line:
 
 
 class Translator:
-    """Makes the events of one run. secrets: texts that an error message must not bring into the history."""
+    """Makes the events of one run.
+
+    secrets: texts that an error message must not bring into the history.
+    """
 
     def __init__(self, contents: ContentSpec, secrets: Sequence[str] = ()) -> None:
         self._contents, self._secrets = contents, secrets

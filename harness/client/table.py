@@ -30,7 +30,12 @@ def outcomes_of(run: RunResult) -> dict[str, Any]:
 
 
 class Row(NamedTuple):
-    """held, violated: in how many runs. compared: the reports in all. reason: why it is not applicable."""
+    """How one guarantee of a client library has fared in all runs.
+
+    held, violated: in how many runs.
+    compared: the reports in all.
+    reason: why it is not applicable.
+    """
 
     role: str
     rule: str
@@ -52,7 +57,10 @@ class Row(NamedTuple):
 
 
 class Table:
-    """runs: what `outcomes_of` has returned for each. Others, such as that of a worker that died, are left out."""
+    """The guarantees of a client library, added up over its runs.
+
+    runs: what `outcomes_of` has returned for each. Others, such as that of a worker that died, are left out.
+    """
 
     def __init__(self, runs: Iterable[Mapping[str, Any]]) -> None:
         known = [run for run in runs if "library" in run]

@@ -14,9 +14,12 @@ CLOSED = "no response; the connection was closed"
 
 @dataclass(slots=True, eq=False)
 class Exchange:
-    """api: Kafka's name. ended_us: None while it has no response.
+    """One request of the library, with its response.
 
-    errors: the codes in the response, or `CLOSED`. events: what it has added to the history.
+    api: Kafka's name.
+    ended_us: None while it has no response.
+    errors: the codes in the response, or `CLOSED`.
+    events: what it has added to the history.
     coordinator: the answer to FindCoordinator.
     """
 
@@ -31,7 +34,10 @@ class Exchange:
 
 
 class Transcript:
-    """An observer of the gateway. exchanges: in the order of their requests."""
+    """An observer of the gateway.
+
+    exchanges: in the order of their requests.
+    """
 
     def __init__(self, execution: WireExecution) -> None:
         self.exchanges: list[Exchange] = []

@@ -30,8 +30,10 @@ def read_client(
 ) -> GivenProperties:
     """The settings of a client under Java's names; `remarks` has what was assumed.
 
-    scope: "producer" or "consumer". release: of Java's client. library: JAVA or LIBRDKAFKA, or None to detect it by the
-    names in the file. profiles: Spring's active profiles.
+    scope: "producer" or "consumer".
+    release: of Java's client.
+    library: JAVA or LIBRDKAFKA, or None to detect it by the names in the file.
+    profiles: Spring's active profiles.
     Raises PropertyError for a file of another form, and for what the client would not start with.
     """
     file = recognize(path)

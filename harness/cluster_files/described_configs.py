@@ -27,8 +27,10 @@ _NAME = re.compile(r"[ \t]+([\w.]+)=")
 
 @dataclass(slots=True)
 class Section:
-    """The settings of one entity. kind: "broker" or "topic". name: empty for the defaults of all brokers.
+    """The settings of one entity.
 
+    kind: "broker" or "topic".
+    name: empty for the defaults of all brokers.
     is_complete: it was described with --all, so static settings are in it, too.
     """
 

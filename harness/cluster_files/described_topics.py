@@ -29,7 +29,10 @@ _SETTING = re.compile(r"(?:^|,)\s*([A-Za-z][\w.-]*)=")
 
 @dataclass(slots=True)
 class _Seen:
-    """The lines of one topic so far. fields: the fields of its first line."""
+    """The lines of one topic so far.
+
+    fields: the fields of its first line.
+    """
 
     origin: str
     fields: dict[str, str] = field(default_factory=dict)

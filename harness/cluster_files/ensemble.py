@@ -180,7 +180,10 @@ def _may_write_a_list(server: ZooKeeper) -> bool:
 
 
 def file_facts(properties: Sequence[Property], servers: int) -> list[Fact]:
-    """The facts of a server's own file. servers: how many the cluster is simulated with."""
+    """The facts of a server's own file.
+
+    servers: how many the cluster is simulated with.
+    """
     items, listed = {item.name: item for item in properties}, server_lines(properties)
     origin = (listed or properties)[0].origin
     if listed or servers == 1:

@@ -60,8 +60,10 @@ class Form(Enum):
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A file and its form. other: what it seems to be, if the form does not say. documents: of a file in YAML.
+    """A file and its form.
 
+    other: what it seems to be, if the form does not say.
+    documents: of a file in YAML.
     text: with Unix line ends. It may hold secrets.
     """
 
@@ -77,7 +79,10 @@ class File:
         return parse_properties(self.text, str(self.path))
 
     def refusal(self, wanted: str) -> PropertyError:
-        """The error for a file of the wrong form. wanted: what to give instead."""
+        """The error for a file of the wrong form.
+
+        wanted: what to give instead.
+        """
         if self.other == _EMPTY:
             return PropertyError(f"{self.path}: there is no property in this file; give {wanted}")
         return PropertyError(f"{self.path}: this seems to be {self.other or self.form.value}; give {wanted}")

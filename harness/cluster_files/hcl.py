@@ -54,7 +54,11 @@ class _Set(list[Any]):
 
 @dataclass(frozen=True, slots=True)
 class Expression:
-    """A part of a parsed file. tree: the parser's. names: the variables of the loops and templates around it."""
+    """A part of a parsed file.
+
+    tree: the parser's.
+    names: the variables of the loops and templates around it.
+    """
 
     tree: Any
     source: str
@@ -84,7 +88,10 @@ class Expression:
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """A block, or a whole file. labels: its type, then its labels."""
+    """A block, or a whole file.
+
+    labels: its type, then its labels.
+    """
 
     labels: tuple[str, ...]
     origin: str
@@ -141,7 +148,9 @@ def _coalesce(*values: Any) -> Any:
 
 
 class Evaluator:
-    """Evaluates expressions. roots: the names that they can begin with, such as `var`.
+    """Evaluates expressions.
+
+    roots: the names that they can begin with, such as `var`.
 
     Lists and maps hold Expressions until an element is needed, so a list of unknown ids still has a length.
     """

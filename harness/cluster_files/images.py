@@ -20,7 +20,10 @@ _RELEASE = re.compile(r"v?(\d{1,2})\.(\d{1,2})(\.\d{1,2})?(?!\d)", re.ASCII)
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """An image reference. owner: everything before the last slash, including the registry."""
+    """An image reference.
+
+    owner: everything before the last slash, including the registry.
+    """
 
     owner: str = ""
     name: str = ""

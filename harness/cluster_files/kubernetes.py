@@ -9,7 +9,8 @@ from fencepost.harness.cluster_files.yaml_tree import Text, list_at, mapping_at,
 def resources(documents: Sequence[Any], kinds: Sequence[str] = (), group: str = "") -> list[Any]:
     """The resources, also from lists as `kubectl get -o yaml` prints them.
 
-    kinds: in lower case; empty for all. group: a part of their apiVersion.
+    kinds: in lower case; empty for all.
+    group: a part of their apiVersion.
     """
     found = [item for document in documents for item in (list_at(document, "items") or [document])]
     return [

@@ -63,8 +63,10 @@ def read_running_cluster(
     watch: ProgressListener = NO_PROGRESS,
     timeout_s: float = TIMEOUT_S,
 ) -> Description:
-    """Read the cluster. bootstrap: HOST:PORT each. security: see `command_config`.
+    """Read the cluster.
 
+    bootstrap: HOST:PORT each.
+    security: see `command_config`.
     Raises InputError, in one line, for a cluster that does not answer, a refused login or a missing right.
     """
     timeout_us = int(timeout_s * 1_000_000)
@@ -79,7 +81,10 @@ def read_running_cluster(
 
 
 class _Reader:
-    """Queries one cluster. source: the cluster's name in messages and origins."""
+    """Queries one cluster.
+
+    source: the cluster's name in messages and origins.
+    """
 
     def __init__(self, client: KafkaAdminClient, source: str, watch: ProgressListener, timeout_s: float) -> None:
         self._client = client

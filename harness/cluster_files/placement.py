@@ -24,7 +24,11 @@ _MOST_NAMED = 4
 
 @dataclass(frozen=True, slots=True)
 class WeakPartitions:
-    """The partitions of one topic that have the same weakness. kind: one of KINDS. problem: the same in words."""
+    """The partitions of one topic that have the same weakness.
+
+    kind: one of KINDS.
+    problem: the same in words.
+    """
 
     kind: str
     topic: str

@@ -55,8 +55,10 @@ def _canonical(name: str) -> str:
 def read_spring(path: Path, scope: str, profiles: Sequence[str], notes: list[str]) -> tuple[list[Property], list[str]]:
     """(the properties of the application's producers or consumers under Kafka's names, the names that are not used).
 
-    scope: "producer" or "consumer". profiles: the active ones; if empty, those of spring.profiles.active.
-    notes: gets what was assumed. Raises PropertyError if there is no such client, or a value is not in the files.
+    scope: "producer" or "consumer".
+    profiles: the active ones; if empty, those of spring.profiles.active.
+    notes: gets what was assumed.
+    Raises PropertyError if there is no such client, or a value is not in the files.
     """
     settings = _active(path, profiles, notes)
     if any(name.startswith("springcloudstream") for name in settings):

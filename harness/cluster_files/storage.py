@@ -70,7 +70,10 @@ def place_on_host(path: str) -> str | None:
 
 
 def storage_fact(name: FactName, place: str | None, origin: str, remedy: str) -> Fact:
-    """The fact for logs in this place. place: None for a lasting volume."""
+    """The fact for logs in this place.
+
+    place: None for a lasting volume.
+    """
     if place is None:
         return shown(name, f"the logs of {NODES} are on a lasting volume", origin)
     make = without_source if isinstance(place, Unsure) else refuted

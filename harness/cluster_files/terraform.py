@@ -29,9 +29,12 @@ class _File(NamedTuple):
 
 
 class Module:
-    """files: (path, text) of the given files, with blocks or with values of variables.
+    """The Terraform files of one folder, read together.
 
-    given: the blocks of those files. blocks: those of the whole folder. Raises PropertyError for invalid HCL.
+    files: (path, text) of the given files, with blocks or with values of variables.
+    given: the blocks of those files.
+    blocks: those of the whole folder.
+    Raises PropertyError for invalid HCL.
     """
 
     def __init__(self, files: Sequence[tuple[Path, str]]) -> None:

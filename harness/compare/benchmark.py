@@ -84,7 +84,10 @@ class Probe(Node):
         self.answered_us: int | None = None
 
     def administer(self, broker_id: int, operation: str, arguments: Callable[[int], dict[str, Any]]) -> None:
-        """Send an operation to a broker until it succeeds. arguments: called with the attempt's number, from 0."""
+        """Send an operation to a broker until it succeeds.
+
+        arguments: called with the attempt's number, from 0.
+        """
         self.answered_us, self._broker_id, self._operation, self._arguments = None, broker_id, operation, arguments
         self._ask(0)
 

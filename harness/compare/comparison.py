@@ -32,7 +32,12 @@ REPETITIONS_IF_LARGE = {"zk": 1, "kraft": 3}
 
 @dataclass(frozen=True, slots=True)
 class ComparisonConfig:
-    """partitions: in ascending order. what: the names of the measurements. jobs: the number of processes."""
+    """What `fencepost compare` is to measure.
+
+    partitions: in ascending order.
+    what: the names of the measurements.
+    jobs: the number of processes.
+    """
 
     partitions: tuple[int, ...]
     what: tuple[str, ...]
@@ -50,7 +55,10 @@ class WorkItem(NamedTuple):
 
 
 class Measured(NamedTuple):
-    """One measurement. repetitions: the figures of each one, in virtual microseconds (see `measurements`)."""
+    """One measurement.
+
+    repetitions: the figures of each one, in virtual microseconds (see `measurements`).
+    """
 
     what: str
     mode: str
@@ -67,7 +75,10 @@ class Measured(NamedTuple):
 
 @dataclass(slots=True)
 class Comparison:
-    """A running or finished comparison. started, ended: monotonic wall-clock seconds."""
+    """A running or finished comparison.
+
+    started, ended: monotonic wall-clock seconds.
+    """
 
     config: ComparisonConfig
     measured: list[Measured] = field(default_factory=list)

@@ -17,7 +17,10 @@ _TOPICS = 5
 
 
 class _NewLeaders:
-    """Waits for new leaders of a broker's partitions. last_us: the time of the latest takeover, or None."""
+    """Waits for new leaders of a broker's partitions.
+
+    last_us: the time of the latest takeover, or None.
+    """
 
     def __init__(self, benchmark: Benchmark, broker_id: int) -> None:
         self._orphans = dict.fromkeys(benchmark.led_by(broker_id))
@@ -37,7 +40,10 @@ class _NewLeaders:
 
 
 class _First:
-    """Records the time of the first observation of a kind that `matches` accepts. at_us: None until then."""
+    """Records the time of the first observation of a kind that `matches` accepts.
+
+    at_us: None until then.
+    """
 
     def __init__(self, benchmark: Benchmark, kind: type[E], matches: Callable[[E], bool]) -> None:
         self._matches = matches

@@ -57,7 +57,8 @@ def standard_cluster(partitions: int, seed: int) -> BenchmarkCluster:
 class Migration:
     """A running migration.
 
-    begun_us: the start time of each step, and of "end". leaderless_us: the longest time that a partition had no leader.
+    begun_us: the start time of each step, and of "end".
+    leaderless_us: the longest time that a partition had no leader.
     frozen_us: the longest time in which metadata could not be changed.
     """
 

@@ -14,7 +14,8 @@ MAX_EXTRAPOLATION = 20
 class Claim(NamedTuple):
     """A published figure.
 
-    what: the measurement that it concerns. source: where it was published.
+    what: the measurement that it concerns.
+    source: where it was published.
     here: returns the comparison's corresponding result, or None if it has too few partitions.
     """
 

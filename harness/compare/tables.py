@@ -12,7 +12,8 @@ MODE_NAMES = {"zk": "ZooKeeper", "kraft": "KRaft", "migration": "migration"}
 class Column(NamedTuple):
     """One figure of a measurement.
 
-    head: the column's heading. words: the description.
+    head: the column's heading.
+    words: the description.
     since: the figure from which growth is counted, because the time before it is a constant timeout.
     scatter_us: the noise that remains in the mean, caused by the timing of heartbeats and retries.
     """
@@ -25,7 +26,10 @@ class Column(NamedTuple):
 
 
 class Table(NamedTuple):
-    """How a measurement is shown. headline: the figure that is plotted."""
+    """How a measurement is shown.
+
+    headline: the figure that is plotted.
+    """
 
     title: str
     columns: tuple[Column, ...]

@@ -30,8 +30,10 @@ ERRORS, ROLES, RECOVERIES = "errors", "roles", "recoveries"
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """Something that the model did not do. kind: `ERRORS`, `ROLES` or `RECOVERIES`. what, real, model: descriptions.
+    """Something that the model did not do.
 
+    kind: `ERRORS`, `ROLES` or `RECOVERIES`.
+    what, real, model: descriptions.
     event: the index of the relevant event in the real history; None if the difference is a missing event.
     """
 
@@ -44,9 +46,11 @@ class Difference:
 
 @dataclass(slots=True)
 class Comparison:
-    """The result. agreed: by kind, how many comparisons fell within the model's range.
+    """The result.
 
-    not_compared: descriptions of what could not be compared. tolerance_us: the allowance for each recovery time.
+    agreed: by kind, how many comparisons fell within the model's range.
+    not_compared: descriptions of what could not be compared.
+    tolerance_us: the allowance for each recovery time.
     """
 
     seeds: int

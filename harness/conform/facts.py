@@ -51,14 +51,21 @@ class After:
 
 @dataclass(slots=True)
 class Facts:
-    """answers: operation -> error or `ok` -> count. after: what followed each fault, in order."""
+    """What a run shows from outside, so that a real and a simulated one can be compared.
+
+    answers: operation -> error or `ok` -> count.
+    after: what followed each fault, in order.
+    """
 
     answers: dict[str, Counter[str]]
     after: list[After]
 
 
 def facts(events: Sequence[Event], faults: Sequence[ev.Injected]) -> Facts:
-    """Return the facts of a whole history. faults: the events of the faults to follow, in order."""
+    """Return the facts of a whole history.
+
+    faults: the events of the faults to follow, in order.
+    """
     roles, asked = roles_in(events), _requests(events)
     heal_us = next(event.time_us for event in events if event.f == "heal")
     ends_us = [*(event.time_us for event in faults[1:]), heal_us]

@@ -52,7 +52,8 @@ _WAITS = 3
 class RealRun:
     """A real run that the model can repeat.
 
-    header, events: of its history. faults: the events of the injected faults, in the order of the spec's faults.
+    header, events: of its history.
+    faults: the events of the injected faults, in the order of the spec's faults.
     spec: for the model; its seed is to be replaced.
     """
 

@@ -41,7 +41,8 @@ class Answers:
     def why(self, at: Event | Message, violation: dict[str, Any] | None, limit: int) -> None:
         """Print the causes of an event or a message, the latest first.
 
-        violation: the violation that the event shows, if any; it is printed first. limit: the number of causes.
+        violation: the violation that the event shows, if any; it is printed first.
+        limit: the number of causes.
         """
         if violation is not None:
             self._printer.line((f"  {violation['rule']}  ", "bold red"), plain_message(violation["message"]), hang=4)

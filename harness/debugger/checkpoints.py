@@ -54,7 +54,10 @@ class Checkpoints:
             self._events_between *= 2
 
     def run_before(self, time_us: int, events: list[Event]) -> Execution:
-        """Restore the last checkpoint at or before a time. events: the run's whole history."""
+        """Restore the last checkpoint at or before a time.
+
+        events: the run's whole history.
+        """
         position = bisect_right(self._taken, time_us, key=lambda checkpoint: checkpoint.time_us)
         checkpoint = self._taken[max(0, position - 1)]
         execution: Execution = pickle.loads(checkpoint.pickled)  # our own data; it never leaves memory

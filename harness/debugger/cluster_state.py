@@ -23,9 +23,10 @@ from fencepost.model.zookeeper.data_tree import DataTree
 class PartitionState:
     """A topic-partition according to the committed metadata.
 
-    leader: -1 for none. isr, replicas: node ids.
+    leader: -1 for none.
+    isr, replicas: node ids.
     on: by node id, each hosting broker's own view as a dict: `role`, `leader`, `leader_epoch`, `partition_epoch`,
-    `isr`, `high_watermark`, `log_end_offset`, `synced_end_offset` (the end of the log on disk) and more.
+        `isr`, `high_watermark`, `log_end_offset`, `synced_end_offset` (the end of the log on disk) and more.
     """
 
     name: str

@@ -74,7 +74,10 @@ def _server(state: ClusterState, given: str | None) -> int | None:
 
 
 def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterator[str]:
-    """server: the broker whose view is shown; None for the committed metadata."""
+    """Yield the lines that `kafka-topics --describe` would print.
+
+    server: the broker whose view is shown; None for the committed metadata.
+    """
     known: dict[str, list[tuple[int, int, list[int], list[int], list[int]]]] = {}
     image = None if server is None else state.cluster.running_brokers()[server].image
     if image is None:

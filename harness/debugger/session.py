@@ -31,7 +31,12 @@ _MOMENTS = ("violation", "start", "end")
 
 
 class Command(NamedTuple):
-    """usage: the syntax of the arguments. about: the help text. run: takes the arguments."""
+    """One command of the debugger.
+
+    usage: the syntax of the arguments.
+    about: the help text.
+    run: takes the arguments.
+    """
 
     usage: str
     about: str

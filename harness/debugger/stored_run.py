@@ -35,9 +35,12 @@ _SLICE_US = 100_000
 class StoredRun:
     """A stored run that can be inspected at any time. `open_run` creates it.
 
-    spec: the run's configuration. header, events: its history.
+    spec: the run's configuration.
+    header, events: its history.
     verdict: `valid`, `invalid` or `unknown`. Only `valid` is true.
-    violations: as in `results.json`, the earliest first. notes: warnings about the files. end_us: the run's end.
+    violations: as in `results.json`, the earliest first.
+    notes: warnings about the files.
+    end_us: the run's end.
     """
 
     def __init__(self, run_directory: Path, watch: ProgressListener) -> None:

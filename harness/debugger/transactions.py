@@ -11,7 +11,10 @@ _COLUMNS = ("transactional id", "broker", "state", "producer", "epoch", "partiti
 
 
 class Coordinated(NamedTuple):
-    """A transactional id in the memory of a coordinator. is_pending: a change waits for replication."""
+    """A transactional id in the memory of a coordinator.
+
+    is_pending: a change waits for replication.
+    """
 
     transactional_id: str
     broker: int

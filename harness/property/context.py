@@ -37,9 +37,11 @@ class Examples:
 
 @dataclass(slots=True)
 class UnreadRuns:
-    """The runs that are not valid, and that no test has looked at. is_watched: the plugin will ask for them.
+    """The runs that are not valid, and that no test has looked at.
 
-    words: by the run's `id`, a function that describes it. shared: those of a fixture that later tests get too.
+    is_watched: the plugin will ask for them.
+    words: by the run's `id`, a function that describes it.
+    shared: those of a fixture that later tests get too.
     """
 
     is_watched: bool = False
@@ -47,7 +49,10 @@ class UnreadRuns:
     shared: set[int] = field(default_factory=set)
 
     def add(self, run: object, describe: Callable[[], str]) -> None:
-        """describe: a method of the run, which keeps its `id` in use."""
+        """Remember a run until a test looks at it.
+
+        describe: a method of the run, which keeps its `id` in use.
+        """
         if self.is_watched:
             self.words[id(run)] = describe
 
@@ -94,8 +99,10 @@ class OpenedCluster:
 class PytestContext:
     """The plugin's options and the running test.
 
-    seed: the value of `--fencepost-seed`, if given. store: where failing runs are stored, relative to `folder`.
-    folder: the directory in which pytest was started. test: pytest's id of the running test.
+    seed: the value of `--fencepost-seed`, if given.
+    store: where failing runs are stored, relative to `folder`.
+    folder: the directory in which pytest was started.
+    test: pytest's id of the running test.
     width: the terminal's columns that a failure message may use; None without a terminal.
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
     notes: those that all runs of these examples have had; None before the first run.

@@ -45,7 +45,10 @@ class SessionSummary:
         self._claims.add(guarantees.claims_in(data))
 
     def words(self, width: int | None) -> str:
-        """Return the lines with which a valid campaign begins. width: the terminal's columns; None without one."""
+        """Return the lines with which a valid campaign begins.
+
+        width: the terminal's columns; None without one.
+        """
         text, claims = StringIO(), self._claims.in_order()
         screen = Screen(Printer(text, width))
         others = f" ({count(self.others, 'other run')} not valid, as the tests allow)" if self.others else ""

@@ -47,7 +47,8 @@ def page(
 ) -> str:
     """Return the HTML of a page.
 
-    data: JSON data in the format that the last script documents. may_fetch: allow requests to the page's own server.
+    data: JSON data in the format that the last script documents.
+    may_fetch: allow requests to the page's own server.
     """
     style = _file("report.css") + _file("panels.css")
     texts = [_file(name) for name in scripts]

@@ -30,7 +30,9 @@ _OUTAGE_WORDS = {
 
 
 def picture(header: Header, events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return the picture of a history, or of some of its events. violations: as `explained_violations` returns them.
+    """Return the picture of a history, or of some of its events.
+
+    violations: as `explained_violations` returns them.
 
     Each of the `faults` is [from_us, to_us, description, position].
     Raises KeyError, TypeError, ValueError or similar if an event does not match the vocabulary.

@@ -40,7 +40,8 @@ _REPORT = OutputKind("a report", REPORT_SIGNATURE)
 class CheckedRun:
     """A run with the result of its check.
 
-    results: as in `results.json`. notes: warnings about the history.
+    results: as in `results.json`.
+    notes: warnings about the history.
     """
 
     directory: Path
@@ -183,7 +184,10 @@ def malformed_events_reported(run: CheckedRun) -> Iterator[None]:
 
 
 def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
-    """Return the line that summarises the run. original: the run that it was shrunk from, or itself."""
+    """Return the line that summarises the run.
+
+    original: the run that it was shrunk from, or itself.
+    """
     results, end_us = run.results, run.events[-1].time_us if run.events else 0
     bugs = results["bugs"] if isinstance(results.get("bugs"), list) else []
     seed, before = results.get("seed", "?"), (original or run).results.get("seed", "?")

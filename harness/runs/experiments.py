@@ -44,7 +44,10 @@ class Budget:
 
 
 class Variation(NamedTuple):
-    """One change of a run. without: the index of a fault to leave out."""
+    """One change of a run.
+
+    without: the index of a fault to leave out.
+    """
 
     words: str
     spec: RunSpec
@@ -52,7 +55,11 @@ class Variation(NamedTuple):
 
 
 class Experiment(NamedTuple):
-    """A variation with its result. rules: those that it breaks. skipped: how many other faults no longer happened."""
+    """A variation with its result.
+
+    rules: those that it breaks.
+    skipped: how many other faults no longer happened.
+    """
 
     variation: Variation
     outcome: str

@@ -42,9 +42,11 @@ class Replay:
     spec: the complete spec, or None if the current model rejects it.
     difference: the index of the first event that differs, or None.
     stored, replayed: the two events at that index, as lines; None where a history has ended.
-    notes: irregularities in the stored history. model: `same`, `changed` or `unknown`.
+    notes: irregularities in the stored history.
+    model: `same`, `changed` or `unknown`.
     refused: why the current model cannot run the spec, or None. If it is set, nothing was replayed.
-    header, results: those of the stored run. breaking: the stored events of the first violation.
+    header, results: those of the stored run.
+    breaking: the stored events of the first violation.
     """
 
     spec: RunSpec | None
@@ -210,8 +212,9 @@ def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
 def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressListener = NO_PROGRESS) -> Moment:
     """Run a stored spec up to a moment, and return the state of every node.
 
-    time_us: the moment; None means the first violation. at: the moment as the user wrote it.
-    If the model has changed and the replay differs, the state comes from the stored history.
+    time_us: the moment; None means the first violation.
+    at: the moment as the user wrote it. If the model has changed and the replay differs, the state comes from the
+        stored history.
     Raises InputError if the directory has no complete run, or if `time_us` is None and the run has no violation.
     """
     results = stored_results(run_directory)

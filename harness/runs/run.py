@@ -92,7 +92,8 @@ class RunResult:
     """The result of a run.
 
     verdict: `valid`, `invalid` or `unknown`. Only `valid` is true.
-    spec: the complete spec, with the generated faults and workload. digest: the hash of the history.
+    spec: the complete spec, with the generated faults and workload.
+    digest: the hash of the history.
     kernel_events: the number of callbacks that the scheduler ran.
     stopped_at: the number of events after which `until_failure` stopped the run, or None if it ran to its end.
     away: the downtime of the services that clients need.
@@ -151,7 +152,8 @@ def run(
     """Run a spec and check its history.
 
     until_failure: stop at the first violation that a checker detects during the run.
-    until_rules: stop only at a violation of one of these rules. watch: receives progress reports.
+    until_rules: stop only at a violation of one of these rules.
+    watch: receives progress reports.
     is_one_of_many: the run need not inject each kind of fault that `draw_from` names, because other runs may.
     Raises InputError if the spec cannot be run. An exception in the model is returned in `crash`, not raised.
     """
@@ -210,7 +212,8 @@ def finish(
     """Check a history and return the result. Every run ends here: simulated, real, or that of an application.
 
     make: a class of results, with the fields that do not follow from the history already bound, such as `spec`.
-    gaps: what the caller knows against VALID. results: those of checkers that have read the events during the run.
+    gaps: what the caller knows against VALID.
+    results: those of checkers that have read the events during the run.
     """
     results = check_events(header, events, watch) if results is None else results
     conclusion = conclude(header, events, results, gaps)

@@ -54,9 +54,11 @@ class _Call(NamedTuple):
 class DaskCluster:
     """The connection to a scheduler. `pool` has the signature of `Pool`.
 
-    version: a module-level function that names the code of a process. say: prints a line for the user.
+    version: a module-level function that names the code of a process.
+    say: prints a line for the user.
     item_s: by function, how long its items have recently taken on a worker.
-    frozen: the addresses of the frozen workers. usable: those of the others, or None while no worker is frozen.
+    frozen: the addresses of the frozen workers.
+    usable: those of the others, or None while no worker is frozen.
     """
 
     def __init__(self, client: Any, address: str, version: Callable[[], str], say: Callable[[str], None]) -> None:

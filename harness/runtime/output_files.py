@@ -45,7 +45,8 @@ class OutputKind:
 def check_output(path: Path, kind: OutputKind, option: str = "") -> None:
     """Raise InputError unless a file of this kind may be written to the path. It changes nothing.
 
-    Call it before the work whose result is written. option: such as "--junit", for the message.
+    Call it before the work whose result is written.
+    option: such as "--junit", for the message.
     """
     try:
         refusal = _refusal(path, kind)
@@ -56,7 +57,10 @@ def check_output(path: Path, kind: OutputKind, option: str = "") -> None:
 
 
 def require_directory(path: Path, what: str) -> None:
-    """Raise StoreError if the directory is missing, for an output that creates none. what: such as "the report"."""
+    """Raise StoreError if the directory is missing, for an output that creates none.
+
+    what: such as "the report".
+    """
     if not os.path.exists(path.parent):
         raise StoreError(f"{path}: {what} cannot be written: No such file or directory; create {path.parent} first")
 

@@ -56,7 +56,8 @@ class WorkersLostError(FencepostError):
 class TaskPool(Protocol):
     """What `Pool` and the pool of a Dask cluster have in common.
 
-    is_remote: the workers may be on other machines. deaths: how many items have lost their worker.
+    is_remote: the workers may be on other machines.
+    deaths: how many items have lost their worker.
     """
 
     is_remote: bool

@@ -20,7 +20,8 @@ class ProgressListener:
     def at(self, done: float, also: str = "", before: float = 0) -> None:
         """Report the amount done, in the phase's unit. Called often.
 
-        also: extra text to show. before: the part that was done before the phase began.
+        also: extra text to show.
+        before: the part that was done before the phase began.
         """
 
     def paused(self) -> AbstractContextManager[None]:

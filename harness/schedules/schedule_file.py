@@ -32,7 +32,12 @@ _EXAMPLES = Path(__file__).with_name("examples")
 
 
 class GivenSchedule(NamedTuple):
-    """data: the file's content. source: its path. faults: in the form of `spec.json`; hand-written ones are `asked`."""
+    """A schedule that was read from a file.
+
+    data: the file's content.
+    source: its path.
+    faults: in the form of `spec.json`; hand-written ones are `asked`.
+    """
 
     data: Any
     source: str

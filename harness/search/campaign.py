@@ -56,7 +56,8 @@ def run_campaign(
     """Run a campaign, and call `progress` after every seed.
 
     The campaign ends early, with its results so far, on Ctrl-C, at the time limit, or on an error after the first
-    result. resume: begin with the results of an interrupted run of this campaign, if there is one.
+    result.
+    resume: begin with the results of an interrupted run of this campaign, if there is one.
     counted: gets each result in the order of the seeds, up to the first that is missing.
     Raises StoreError if the store is not writable at the start, and InputError if the spec cannot be run. A later
     failure to store a file is only noted in `unstored`.
@@ -82,7 +83,10 @@ def run_campaign(
 
 
 class _Search:
-    """The state of `run_campaign`. early: by seed, the results that wait for that of a lower seed."""
+    """The state of `run_campaign`.
+
+    early: by seed, the results that wait for that of a lower seed.
+    """
 
     def __init__(self, config: CampaignConfig, counted: Callable[[SeedOutcome], None]) -> None:
         self.campaign = campaign = Campaign(config)

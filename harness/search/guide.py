@@ -69,7 +69,10 @@ class _Parent:
 
 
 class Guide:
-    """Learns which states runs reached, and chooses the schedules to mutate. first: the campaign's first seed."""
+    """Learns which states runs reached, and chooses the schedules to mutate.
+
+    first: the campaign's first seed.
+    """
 
     def __init__(self, first: int = 0) -> None:
         self._first = self._next_seed = first

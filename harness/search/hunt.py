@@ -30,8 +30,10 @@ class Hunted:
     """The result of the search for one bug.
 
     rule, shrunk: None if no rule that must catch the bug was broken in time.
-    runs: the number of seeds up to the one that found the bug. cpu_seconds: the workers' time for these runs.
-    interrupted: Ctrl-C ended the search or the shrinking. unstored: which files could not be stored and why.
+    runs: the number of seeds up to the one that found the bug.
+    cpu_seconds: the workers' time for these runs.
+    interrupted: Ctrl-C ended the search or the shrinking.
+    unstored: which files could not be stored and why.
     searches: the runs needed from each first seed, or None if not found. All other fields describe the median search.
     run_directory: of the shrunk failure, or else of the one that was found, if it is stored.
     """
@@ -83,9 +85,12 @@ def hunt(
 ) -> Iterator[Hunted]:
     """Search for each bug in turn, and yield its result. Ctrl-C ends all searches.
 
-    budget_seconds: the wall-clock limit of each search. searching, shrinking: progress callbacks.
-    guided: use coverage-guided search. mode: the mode for bugs that exist in every mode.
-    most_runs: the maximum number of runs of each search. workload_kind: instead of the one that the bug needs.
+    budget_seconds: the wall-clock limit of each search.
+    searching, shrinking: progress callbacks.
+    guided: use coverage-guided search.
+    mode: the mode for bugs that exist in every mode.
+    most_runs: the maximum number of runs of each search.
+    workload_kind: instead of the one that the bug needs.
     """
     for bug in bugs:
         spec = RunSpec(

@@ -22,12 +22,13 @@ class SeedOutcome:
     gaps: why the verdict cannot be `valid`.
     claims: what the run was to show, and how far it has.
     notes: what the run did not test, a line each.
-    faults, states: the packed schedule and the states that it reached; set only for guided search. A subject
-    keeps its own form of the faults there.
+    faults, states: the packed schedule and the states that it reached; set only for guided search. A subject keeps its
+        own form of the faults there.
     unstored: why the run or its report could not be stored, or None.
     spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
     result: the whole run, if the parent must store it because the worker is on another machine.
-    details: further lines about its violations. extra: JSON data of the campaign's subject.
+    details: further lines about its violations.
+    extra: JSON data of the campaign's subject.
     wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
     """

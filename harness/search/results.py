@@ -58,12 +58,13 @@ class Subject(Protocol):
 class CampaignConfig:
     """The parameters of a campaign.
 
-    spec: what every seed runs; its own seed is ignored. keep: which runs are stored, "failures" or "all".
+    spec: what every seed runs; its own seed is ignored.
+    keep: which runs are stored, "failures" or "all".
     sought: `until_failure` waits for a violation of one of these rules; empty means any rule.
     guided: use coverage-guided search (see `guide`).
     not_modelled, may_decide: the user's properties that have no effect, as in `RunOptions`.
     search_only: only find a seed that breaks a sought rule, and stop that run at the violation. Valid runs get no
-    digest, failures no HTML report, and the campaign no summary and no journal.
+        digest, failures no HTML report, and the campaign no summary and no journal.
     time_limit_s: no seed starts after this much wall-clock time.
     is_remote: the workers cannot reach the store. `run_campaign` sets it.
     subject: performs the runs. `spec` then only describes the cluster, and has no faults if they are generated.
@@ -110,13 +111,18 @@ class Campaign:
     """A running or finished campaign. Give it the outcomes in the order of their seeds.
 
     outcomes: by seed, the first `KEPT` of each verdict, first rule and reason. `all_outcomes` has the others too.
-    done: the number of seeds. resumed: how many of them an earlier command ran.
-    workers: their number on a Dask cluster, else None. deaths: how many workers died.
-    failing: rule -> the number of seeds that broke it first. reasons: the same for `reason_class`.
+    done: the number of seeds.
+    resumed: how many of them an earlier command ran.
+    workers: their number on a Dask cluster, else None.
+    deaths: how many workers died.
+    failing: rule -> the number of seeds that broke it first.
+    reasons: the same for `reason_class`.
     series: the claims and verdicts of all seeds.
-    expected_losses: reason -> their number. coverage, away: the sums over all seeds.
+    expected_losses: reason -> their number.
+    coverage, away: the sums over all seeds.
     common_notes: the notes that every seed has, but for their numbers.
-    started, ended: monotonic wall-clock seconds. stopped: why it ended early, or None.
+    started, ended: monotonic wall-clock seconds.
+    stopped: why it ended early, or None.
     summary: the path of the summary file, or None if it could not be stored.
     unwritten: which files could not be stored and why. The outcomes have the same for the runs' own files.
     """

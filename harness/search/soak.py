@@ -40,7 +40,10 @@ FIRST_SEED = 100_000
 
 @dataclass(frozen=True, slots=True)
 class SeedRange:
-    """One line of the log. excused: None in old lines that lack the field."""
+    """One line of the log.
+
+    excused: None in old lines that lack the field.
+    """
 
     commit: str
     mode: str
@@ -57,7 +60,10 @@ class SeedRange:
 
 @dataclass(frozen=True, slots=True)
 class Ledger:
-    """The contents of the log. torn: the file and line number of an incomplete last line, or None."""
+    """The contents of the log.
+
+    torn: the file and line number of an incomplete last line, or None.
+    """
 
     batches: list[SeedRange]
     torn: str | None = None

@@ -175,7 +175,8 @@ def _with_group_settings(
 
     A third of the KRaft seeds uses the consumer protocol. Of all other seeds, about a third rebalances eagerly or
     cooperatively with one of Kafka's assignors. Half of both commit automatically.
-    consumers: the settings that the seed has chosen so far. fixed: those of the user and of the bugs.
+    consumers: the settings that the seed has chosen so far.
+    fixed: those of the user and of the bugs.
     """
     rng, varies = Stream(seed, "group settings"), varies_clients(seed)
     may_be_new = varies and mode == "kraft" and fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES)

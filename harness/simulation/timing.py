@@ -96,8 +96,10 @@ def _registrations_us(effective: EffectiveConfig) -> int:
 class Phases:
     """The start of each phase, in virtual microseconds since the start of the run.
 
-    faults_us: the earliest fault. heal_us: all faults end. final_us: the final reads. end_us: the end, unless a
-    client has not begun its final reads by then.
+    faults_us: the earliest fault.
+    heal_us: all faults end.
+    final_us: the final reads.
+    end_us: the end, unless a client has not begun its final reads by then.
     """
 
     faults_us: int

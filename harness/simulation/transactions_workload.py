@@ -84,7 +84,8 @@ def with_transactions(
 ) -> Operations:
     """Return the workload with transactions in place of most of its load, sorted by time.
 
-    isolation_level: that of all consumers, if the user has set it. density: a factor for the number of transactions.
+    isolation_level: that of all consumers, if the user has set it.
+    density: a factor for the number of transactions.
     """
     generator = _Generator(rng, clients, replication_factor, config, times, isolation_level)
     kept = [operation for operation in plain if not _is_thinned(operation) or rng.chance(_KEPT, 100)]

@@ -10,8 +10,11 @@ from fencepost.harness.terminal.violations import add_details, add_explanation, 
 
 
 class Failure(NamedTuple):
-    """details: as for `add_details`. replay: its command, or None. add_rows: adds how the run was shrunk.
+    """A failing run, as a campaign's result tells it.
 
+    details: as for `add_details`.
+    replay: its command, or None.
+    add_rows: adds how the run was shrunk.
     faults: how many it was shrunk to, or None.
     """
 

@@ -30,8 +30,10 @@ _NOT_XML = re.compile("[\ud800-\udfff\ufffe\uffff]")
 class Case(NamedTuple):
     """One test case.
 
-    message: why it is not valid, in one line. details: further lines, such as the replay command.
-    seconds: how long it took. notes: what it did not test, a line each; they are shown with any verdict.
+    message: why it is not valid, in one line.
+    details: further lines, such as the replay command.
+    seconds: how long it took.
+    notes: what it did not test, a line each; they are shown with any verdict.
     """
 
     name: str

@@ -18,7 +18,10 @@ _OF_VALID_RUNS = (ServedClients.name, ExactlyOnce.name, RequestedFaults.name)
 
 
 def checker_notes(verdict: str, checkers: Iterable[tuple[str, Iterable[str]]]) -> list[str]:
-    """Return the notes that are shown with the verdict. checkers: the name and the notes of each."""
+    """Return the notes that are shown with the verdict.
+
+    checkers: the name and the notes of each.
+    """
     shown = (BeyondPromises.name, Exits.name, Stalls.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
     return [note for name, notes in checkers if name in shown for note in notes]
 

@@ -57,7 +57,8 @@ def print_run(
 ) -> None:
     """Print the verdict of a run with its cause, what was checked, and the commands that show more.
 
-    warnings: about the user's settings that had no effect. setup: has the rows about a real cluster.
+    warnings: about the user's settings that had no effect.
+    setup: has the rows about a real cluster.
     """
     screen, verdict = Screen(verbose=verbose), data["verdict"]
     add_verdict(screen, data)
@@ -77,7 +78,10 @@ def print_run(
 
 
 def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nodes: bool) -> None:
-    """Add what was checked, and the size of the run. with_nodes: the row `config` does not count them."""
+    """Add what was checked, and the size of the run.
+
+    with_nodes: the row `config` does not count them.
+    """
     spec, coverage = result.spec, data["coverage"]
     operations = count(sum(coverage["operations"].values()), "operation")
     with screen.verbose_if(data["verdict"] == "valid" and spec.mode != ENSEMBLE):
@@ -266,7 +270,10 @@ def report_file(run_directory: str | Path | None) -> Path | None:
 def print_report_line(
     page: Printer, run_directory: str | Path | None, indent: int = 2, shown: Path | None = None
 ) -> None:
-    """Print the path of a run's HTML report, if it has one. shown: the directory to print instead of the real one."""
+    """Print the path of a run's HTML report, if it has one.
+
+    shown: the directory to print instead of the real one.
+    """
     path = report_file(run_directory)
     if path is not None:
         page.listed("report", [str(path if shown is None else shown / REPORT)], indent)

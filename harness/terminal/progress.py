@@ -22,7 +22,10 @@ PLAIN_S = (10.0, 10.0)
 
 
 class Phase(NamedTuple):
-    """A phase of the work, with the arguments of `ProgressListener.begin`. began: in monotonic seconds."""
+    """A phase of the work, with the arguments of `ProgressListener.begin`.
+
+    began: in monotonic seconds.
+    """
 
     what: str
     unit: str

@@ -72,7 +72,10 @@ class Screen:
     def heading(
         self, *parts: Part, hang: int = _INDENT, rank: Rank = Rank.ALWAYS, style: str = "", below: Row | None = None
     ) -> Row:
-        """Add one line without a label. hang: the indentation of its continuation."""
+        """Add one line without a label.
+
+        hang: the indentation of its continuation.
+        """
         return self._add(Row(_Form.HEADING, "", parts, rank, style, hang, below))
 
     def table_row(self, line: str, hang: int) -> None:
@@ -164,7 +167,10 @@ def _by_rank(rows: Sequence[Row]) -> Iterator[Row]:
 
 
 def _rendered(rows: Sequence[Row], width: int | None) -> Iterator[Text]:
-    """Yield the lines, with all labels aligned. width: None for lines of any length."""
+    """Yield the lines, with all labels aligned.
+
+    width: None for lines of any length.
+    """
     lead = _INDENT + max([_LABEL, *(len(row.label) for row in rows)]) + _GAP
     previous = ""
     for row in rows:

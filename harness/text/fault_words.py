@@ -73,7 +73,10 @@ def _target_words(target: Mapping[str, Any], names: Mapping[str, str]) -> str:
 
 
 def disk_loss_words(value: dict[str, Any], who: str, file: str) -> str:
-    """Describe a `disk-lost` event. who: the node's name."""
+    """Describe a `disk-lost` event.
+
+    who: the node's name.
+    """
     if "from_offset" not in value:
         if value.get("wiped"):
             return f"{who} lost {file} when its disk was wiped"

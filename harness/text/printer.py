@@ -97,7 +97,10 @@ class Printer:
 
 
 def _columns(heads: Sequence[str], rows: Sequence[Sequence[str]], *, wraps: bool) -> list[str]:
-    """Return the header and the rows as aligned lines. wraps: a heading may take several lines."""
+    """Return the header and the rows as aligned lines.
+
+    wraps: a heading may take several lines.
+    """
     columns = []
     for head, *cells in zip(heads, *rows, strict=True):
         width = max(map(cell_len, [*cells, *(head.split() if wraps else [head])]))

@@ -35,9 +35,10 @@ def watching_assertions(
     """Report the assertions that fail, since frameworks such as FastStream catch what handlers raise.
 
     An `assert` of a test module is reported as it fails, and any other if it is logged or ends a thread. One is left
-    alone if a function on its stack names AssertionError, as a retry does. outermost: the end of that stack.
-    test: an `assert` that this function reaches by plain calls is left alone too, because it gets the exception.
-    A test's coroutine that has an `assert` is reported if it is never awaited.
+    alone if a function on its stack names AssertionError, as a retry does.
+    outermost: the end of that stack.
+    test: an `assert` that this function reaches by plain calls is left alone too, because it gets the exception. A
+        test's coroutine that has an `assert` is reported if it is never awaited.
     """
     pytest: Any = rewrite
     python: Any = warnings
@@ -129,7 +130,11 @@ def _statements_after(parent: ast.AST, line: int) -> Iterator[ast.stmt]:
 
 
 def _asserts(statement: ast.stmt, names: Mapping[str, Any], seen: set[CodeType]) -> bool:
-    """Follow only calls by a plain name. names: what the statement can see. seen: the functions that were searched."""
+    """Follow only calls by a plain name.
+
+    names: what the statement can see.
+    seen: the functions that were searched.
+    """
     for node in ast.walk(statement):
         if isinstance(node, ast.Assert):
             return True

@@ -29,11 +29,14 @@ Application = Awaitable[Any] | Callable[..., Awaitable[Any]]
 
 
 class Ending(NamedTuple):
-    """How a coroutine has ended. value: what it returned, or its exception if that can be pickled.
+    """How a coroutine has ended.
 
-    error: the names of the exception's classes, or nothing. text: it, and its traceback through the user's own code.
+    value: what it returned, or its exception if that can be pickled.
+    error: the names of the exception's classes, or nothing.
+    text: it, and its traceback through the user's own code.
     is_unhandled: the exception has ended another task, a callback or a thread.
-    unreached: FILE:LINE of an assertion before which it was stopped. waiting: of one before which another task was.
+    unreached: FILE:LINE of an assertion before which it was stopped.
+    waiting: of one before which another task was.
     """
 
     value: Any = None
@@ -151,7 +154,10 @@ def _waiting(loop: asyncio.AbstractEventLoop) -> str | None:
 
 
 def _stopped(stack: Iterable[tuple[FrameType, int]]) -> Ending:
-    """stack: where it was, with the lines."""
+    """Return the ending of a coroutine that was stopped before it had returned.
+
+    stack: where it was, with the lines.
+    """
     return Ending(unreached=next(filter(None, (assertion_after(frame, line) for frame, line in stack)), None))
 
 

@@ -28,7 +28,8 @@ class Process:
     """A process that runs only inside `step`. Raises InputError if it cannot be started.
 
     on_output: gets the number of the stream, 1 or 2, and what the process has written to it.
-    has_limit: a step may take only `launch.MOST_STEP_S`. returncode: as that of `subprocess.Popen`.
+    has_limit: a step may take only `launch.MOST_STEP_S`.
+    returncode: as that of `subprocess.Popen`.
     """
 
     def __init__(

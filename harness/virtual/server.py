@@ -29,8 +29,11 @@ _NEVER_US = 1 << 62
 class Guest:
     """A process in the simulation.
 
-    seed: that of all its randomness. on_message: gets the messages that are not about time or connections.
-    due_us: when it runs next. inbox: the messages that it then gets. notes: those that do not wake it up.
+    seed: that of all its randomness.
+    on_message: gets the messages that are not about time or connections.
+    due_us: when it runs next.
+    inbox: the messages that it then gets.
+    notes: those that do not wake it up.
     connections: the gateway's number of each open connection, by its own.
     """
 
@@ -123,7 +126,10 @@ class VirtualServer:
     # --- processes ----------------------------------------------------------------------------------------------------
 
     def add(self, process: Process, instance: int, start: int, on_message: Callable[[Message], None]) -> Guest:
-        """Let a new process take part. start: how often the instance has been started before."""
+        """Let a new process take part.
+
+        start: how often the instance has been started before.
+        """
         seed, name = self.execution.spec.seed, f"instance {instance} start {start}"
         pace = Pace(Stream(seed, name))
         guest = Guest(process, instance, f"{seed} {name}", on_message, pace, self.now_us + pace.start_us())

@@ -8,7 +8,12 @@ _JOIN_S = 3_600
 
 
 class Sleeper:
-    """A `Background`. sleep: that of the server. end_us: when it is due. is_running: it has been resumed."""
+    """A `Background`.
+
+    sleep: that of the server.
+    end_us: when it is due.
+    is_running: it has been resumed.
+    """
 
     def __init__(
         self, work: Callable[[], None], now_us: int, sleep: Callable[[float, Callable[[], bool]], None]

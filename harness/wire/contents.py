@@ -26,8 +26,10 @@ UNREADABLE = (DecompressionError, InvalidRecordsError, TooLargeError, struct.err
 
 @dataclass(frozen=True, slots=True)
 class ContentSpec:
-    """salt: the key of the hashes. id_field: where the records of `id_topics` have the id that relates them.
+    """How the keys, values and ids of an application's records are hashed for the history.
 
+    salt: the key of the hashes.
+    id_field: where the records of `id_topics` have the id that relates them.
     has_bodies: has no effect. Stored recordings have it.
     """
 
@@ -80,7 +82,10 @@ def observe_contents(
 def batch_contents(
     spec: ContentSpec, sent: Mapping[str, str], batches: Mapping[str, bytes], max_bytes: int
 ) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Yield the partition and the value of `app-records` for each readable batch. sent: its name -> its partition."""
+    """Yield the partition and the value of `app-records` for each readable batch.
+
+    sent: its name -> its partition.
+    """
     for name, partition in sent.items():
         with suppress(*UNREADABLE):
             yield partition, {"batch": name, **_contents(spec, batches[name], topic_of(partition), max_bytes)}

@@ -105,7 +105,10 @@ class WireExecution(Execution):
     # --- inputs -------------------------------------------------------------------------------------------------------
 
     def take(self, kind: Kind, connection: int = 0, data: Any = b"") -> None:
-        """Record an input and apply it at the current virtual time. data: bytes, or a value to store as JSON."""
+        """Record an input and apply it at the current virtual time.
+
+        data: bytes, or a value to store as JSON.
+        """
         if kind == Kind.OPEN:
             self.context.vault.open(connection)
         elif kind == Kind.DATA and not (data := self.context.vault.without_secrets(connection, data)):

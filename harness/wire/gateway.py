@@ -57,7 +57,8 @@ class ClientConnection:
     """One connection of a real client.
 
     channel: the number of its stream. Numbers are reused, because the network keeps the last stream of each.
-    unread: the start of the next frame. is_malformed: it has sent a malformed frame, and the rest is ignored.
+    unread: the start of the next frame.
+    is_malformed: it has sent a malformed frame, and the rest is ignored.
     is_held: the first frame of `unread` has been reported as a point, and waits for the faults at that point.
     """
 

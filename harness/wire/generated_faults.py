@@ -41,8 +41,10 @@ def protocol_faults(
 ) -> list[dict[str, Any]]:
     """Return a fault of one of `PROTOCOL_KINDS` with those that it needs; none if the application cannot meet it.
 
-    used: the requests that the application sends, such as `offset_commit`. partitions: those that it uses.
-    when: the field `at_us` or `at_point`. follows_fault: clients will be recovering from another fault.
+    used: the requests that the application sends, such as `offset_commit`.
+    partitions: those that it uses.
+    when: the field `at_us` or `at_point`.
+    follows_fault: clients will be recovering from another fault.
     """
     fault = {"kind": kind, **when, "duration_us": duration_us}
     titles = [api.title for _, api in sorted(APIS.items()) if api.name in used]

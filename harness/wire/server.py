@@ -36,7 +36,8 @@ _BACKLOG = 256
 class Lag:
     """How far the simulation was behind the wall clock.
 
-    max_us: the longest delay of an event or a request. skipped_us: the real time that virtual time has left out.
+    max_us: the longest delay of an event or a request.
+    skipped_us: the real time that virtual time has left out.
     """
 
     max_us: int = 0
@@ -74,7 +75,8 @@ class WireServer:
     """A simulated cluster that Kafka clients can connect to. As a context manager it serves in a thread of its own.
 
     spec: or a run that has begun, and has no open connection.
-    host: the address to listen on. advertised_host: the one that clients are given, if it differs.
+    host: the address to listen on.
+    advertised_host: the one that clients are given, if it differs.
     port: the first of consecutive ports, one for each instance and broker; 0 takes free ones.
     authority: set it before `start` to make clients use TLS.
     watchers: by instance. They do not see Fencepost's own connections.
@@ -246,7 +248,10 @@ class WireServer:
         return self.execution.cluster.simulation.scheduler.next_us + self._zero_us
 
     def _catch_up(self, due_us: int | None = None) -> None:
-        """Advance to the wall clock. due_us: when this should have happened, if that is before the next event."""
+        """Advance to the wall clock.
+
+        due_us: when this should have happened, if that is before the next event.
+        """
         cluster, now_us = self.execution.cluster, self._now_us()
         next_us = cluster.simulation.scheduler.next_us
         late_us = now_us - (next_us if due_us is None else min(next_us, due_us))

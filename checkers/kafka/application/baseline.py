@@ -32,7 +32,11 @@ def by_key(pairs: Iterable[tuple[T, T]]) -> dict[T, list[T]]:
 
 
 class Comparison:
-    """The outputs of one pipeline. gaps: why the absence of damage proves nothing. compared: the number of records."""
+    """The outputs of one pipeline.
+
+    gaps: why the absence of damage proves nothing.
+    compared: the number of records.
+    """
 
     def __init__(self, reader: ApplicationReader, progress: Progress, sources: list[str], sinks: list[str], end: Event):
         self._reader, self._end, self._sources, facts = reader, end, sources, reader.facts

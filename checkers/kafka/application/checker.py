@@ -138,7 +138,10 @@ class Application(Guarantees):
             )
 
     def found(self, rule: Rule, damage: Damage | None, topics: Sequence[str] = ()) -> None:
-        """Report a finding, or note it if `--allow` accepts it. topics: by default that of its partition."""
+        """Report a finding, or note it if `--allow` accepts it.
+
+        topics: by default that of its partition.
+        """
         if damage is not None and self._facts.allows(rule, *topics or [topic_of(str(damage.key))]):
             self.claim_of(rule).waive(ALLOWED.name)
             self.notes.append(f"allowed: {damage.what}")

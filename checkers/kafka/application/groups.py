@@ -30,9 +30,11 @@ class Advance(NamedTuple):
 class Standing:
     """A group's position at one time.
 
-    left: the number of records beyond its position. oldest: the partition and the record that has waited longest.
+    left: the number of records beyond its position.
+    oldest: the partition and the record that has waited longest.
     advances: its commits that passed a record; if it never commits, the deliveries of new records.
-    is_delivered: all records have reached its consumers. is_looping: a consumer keeps reading the same records again.
+    is_delivered: all records have reached its consumers.
+    is_looping: a consumer keeps reading the same records again.
     left_us: when its last consumer left, if none is a member any more.
     is_restarting: an instance was stopped, and has not asked to join since.
     beyond_end: the partitions for which it has committed an offset that does not exist.

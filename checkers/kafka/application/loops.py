@@ -46,7 +46,10 @@ class Loop:
     is_copy: bool
 
     def is_endless(self, limit_us: int, is_users_limit: bool) -> bool:
-        """Return whether it has gone on for too long. limit_us: the time limit for progress."""
+        """Return whether it has gone on for too long.
+
+        limit_us: the time limit for progress.
+        """
         if self.length_us >= limit_us or self.copies >= _MOST_COPIES:
             return True
         return not is_users_limit and self.copies >= _MANY_COPIES and self.length_us >= _MANY_COPIES_US

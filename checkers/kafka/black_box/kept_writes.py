@@ -53,7 +53,10 @@ Place = tuple[str, ...]
 
 @dataclass(slots=True)
 class _Write:
-    """The value that an operation wrote to one place. answer: None if the write is indeterminate."""
+    """The value that an operation wrote to one place.
+
+    answer: None if the write is indeterminate.
+    """
 
     value: Any
     invocation: Event

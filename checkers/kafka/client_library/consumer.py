@@ -36,7 +36,12 @@ _KEYS = [key for topic in (FED, PRODUCED, OUTPUT) for key in partitions_of(topic
 
 @dataclass(slots=True)
 class _Position:
-    """starts: the responses that it may still start at. told: the last one. is_new: assigned since `last`."""
+    """Where a consumer may go on reading one partition.
+
+    starts: the responses that it may still start at.
+    told: the last one.
+    is_new: assigned since `last`.
+    """
 
     last: DriverRecord | None = None
     starts: list[AppFetchOffsets] = field(default_factory=list)

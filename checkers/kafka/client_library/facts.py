@@ -22,10 +22,13 @@ def partitions_of(topic: str) -> list[str]:
 
 @dataclass(frozen=True, slots=True)
 class ClientFacts:
-    """roles: that of each instance. unsupported: the features that the library lacks.
+    """What the header says about the library under test and its run.
 
+    roles: that of each instance.
+    unsupported: the features that the library lacks.
     serving: [time in microseconds, whether every partition has had a leader and enough replicas since].
-    can_fail_over: the cluster can do without a broker. has_faults: it is not the run that tries the driver.
+    can_fail_over: the cluster can do without a broker.
+    has_faults: it is not the run that tries the driver.
     checked_us: progress is checked up to this time.
     """
 

@@ -33,7 +33,10 @@ _IDLE_US = 10_000_000
 
 
 class Period(NamedTuple):
-    """outage: the fault that keeps a broker down, if any."""
+    """A time in which each role must make progress.
+
+    outage: the fault that keeps a broker down, if any.
+    """
 
     start_us: int
     end_us: int
@@ -41,8 +44,10 @@ class Period(NamedTuple):
 
 
 class Wait(NamedTuple):
-    """Something that a role has not done. event: the one that shows what is due. instance: None for all of the role.
+    """Something that a role has not done.
 
+    event: the one that shows what is due.
+    instance: None for all of the role.
     doubt: why another role may be the cause.
     """
 
@@ -55,7 +60,10 @@ class Wait(NamedTuple):
 
 
 def periods(reports: Reports, serving: Sequence[tuple[int, bool]], now_us: int) -> list[Period]:
-    """Return the periods up to `now_us`. serving: as in `ClientFacts`."""
+    """Return the periods up to `now_us`.
+
+    serving: as in `ClientFacts`.
+    """
     wire, found = reports.wire, []
     windows = [(one, end_of(one, wire)) for one in wire.faults.values()]
     edges = {*(time_us for time_us, _ in serving), *(edge for one, end in windows for edge in (one.event.time_us, end))}
@@ -182,7 +190,10 @@ class Standing:
         )
 
     def _behind(self, goal: Send, key: str, words: str, steps: Sequence[tuple[int, int]]) -> Wait | None:
-        """steps: the offset that was reached, and when."""
+        """Return what a role still waits for in a partition, or None if it has reached the goal.
+
+        steps: the offset that was reached, and when.
+        """
         assert goal.promise is not None
         assert goal.offset is not None
         reached, since_us = 0, goal.promise.time_us

@@ -50,7 +50,10 @@ Identity = tuple[str | None, str | None]
 
 @dataclass(slots=True)
 class Comparison:
-    """The result of a role's checks. compared: for each rule, how many reports could have broken it."""
+    """The result of a role's checks.
+
+    compared: for each rule, how many reports could have broken it.
+    """
 
     findings: list[tuple[Rule, Damage]] = field(default_factory=list)
     compared: Counter[Rule] = field(default_factory=Counter)
@@ -59,7 +62,10 @@ class Comparison:
 
 @dataclass(slots=True, eq=False)
 class Call:
-    """A call of the library or a send. end: its result, or the end of its process."""
+    """A call of the library or a send.
+
+    end: its result, or the end of its process.
+    """
 
     begin: DriverCall | DriverSend
     end: Event | None = None
@@ -74,9 +80,12 @@ class Transaction(NamedTuple):
 class Instance:
     """One instance of the driver, through all its processes.
 
-    calls: with its sends, in their order. reading: what decides where its consumer is, in order.
-    alive_us: when it has shown that it is alive. last_error: the last that its library has reported.
-    nonsense: its first breach of the protocol. crash: the first exit that it had not announced, with its open calls.
+    calls: with its sends, in their order.
+    reading: what decides where its consumer is, in order.
+    alive_us: when it has shown that it is alive.
+    last_error: the last that its library has reported.
+    nonsense: its first breach of the protocol.
+    crash: the first exit that it had not announced, with its open calls.
     """
 
     role: Role
@@ -101,8 +110,10 @@ class Instance:
 
 
 class Reports:
-    """wire: the requests and the logs. sends, transactions: by their names.
+    """Collects what a driver has reported, beside what its library has really sent.
 
+    wire: the requests and the logs.
+    sends, transactions: by their names.
     advances: partition -> the offset after a record that was the highest that a consumer had returned, and when.
     """
 

@@ -28,7 +28,10 @@ class Feature(StrEnum):
 
 
 class Guarantee(NamedTuple):
-    """A row of the table. needs: the features that it needs besides those of its role."""
+    """A row of the table.
+
+    needs: the features that it needs besides those of its role.
+    """
 
     role: Role
     title: str

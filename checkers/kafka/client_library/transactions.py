@@ -20,7 +20,10 @@ from fencepost.histories.vocabulary import DriverBegin, DriverEnd
 
 
 def compare_transactions(reports: Reports, end: Event) -> Comparison:
-    """Check commits, aborts, and that each input is copied once. end: the last event of the history."""
+    """Check commits, aborts, and that each input is copied once.
+
+    end: the last event of the history.
+    """
     result, wire = Comparison(), reports.wire
     pipeline = Pipeline(wire, Progress(wire, end.time_us), [INPUT], [OUTPUT], end)
     # The input goes on to the end, so the gap about records that are left does not count.

@@ -40,7 +40,11 @@ _Acl = tuple[str, str, str]
 
 
 class _Created(NamedTuple):
-    """end: a metadata offset after the ACL's record. is_in_doubt: an earlier deletion may still take effect."""
+    """An ACL whose creation was acknowledged.
+
+    end: a metadata offset after the ACL's record.
+    is_in_doubt: an earlier deletion may still take effect.
+    """
 
     event: Event
     end: int

@@ -295,7 +295,10 @@ class FalseRefusals(BaseChecker):
         return None
 
     def _may_be_denied(self, event: ev.KafkaOperation, name: str) -> bool:
-        """name: the topic or group of the operation. A member's request in the background may be older than it."""
+        """Return whether an ACL can explain the refusal of this operation.
+
+        name: the topic or group of the operation. A member's request in the background may be older than it.
+        """
         since: Event = self._invoked[event.process]
         if event.error == "GROUP_AUTHORIZATION_FAILED":
             group = event.group if isinstance(event, ev.Poll) else name

@@ -88,7 +88,8 @@ class _Write:
 class _Record(NamedTuple):
     """A committed record that may come from a client's write.
 
-    details: (topic id,) or (setting, value). committed: the event that first showed it as committed.
+    details: (topic id,) or (setting, value).
+    committed: the event that first showed it as committed.
     """
 
     f: str

@@ -96,7 +96,10 @@ _Fetch = tuple[ev.OffsetFetch, ev.OffsetFetch]
 
 @dataclass(slots=True)
 class _Accepted:
-    """A commit that a coordinator accepted. call, ret: the client's invocation and completion, if it succeeded."""
+    """A commit that a coordinator accepted.
+
+    call, ret: the client's invocation and completion, if it succeeded.
+    """
 
     observed: ev.OffsetCommitAccepted
     call: Event

@@ -8,7 +8,11 @@ from fencepost.histories import vocabulary as ev
 
 @dataclass(slots=True)
 class ProducerBatch:
-    """A batch with a producer id. sequence: -1 if it has none. marker: (COMMIT or ABORT, coordinator epoch) or None."""
+    """A batch with a producer id.
+
+    sequence: -1 if it has none.
+    marker: (COMMIT or ABORT, coordinator epoch) or None.
+    """
 
     producer_id: int
     epoch: int
@@ -27,7 +31,10 @@ class ProducerBatches:
         self._batches: dict[tuple[str | None, int, int, str], ProducerBatch] = {}
 
     def note(self, event: ev.LogAppend, entries: list[LogEntry]) -> None:
-        """Note a `log-append` that names its producer. entries: the leader's log after it."""
+        """Note a `log-append` that names its producer.
+
+        entries: the leader's log after it.
+        """
         first, producer = entries[event.base_offset], event.producer
         if producer is None:
             raise ValueError("the batch has no producer")
@@ -45,7 +52,11 @@ NO_OFFSET = 1 << 63
 
 @dataclass(slots=True)
 class Transaction:
-    """One transaction in one log. offsets: those of its records. marker_offset: `NO_OFFSET` while it is open."""
+    """One transaction in one log.
+
+    offsets: those of its records.
+    marker_offset: `NO_OFFSET` while it is open.
+    """
 
     producer_id: int
     offsets: list[int] = field(default_factory=list)
@@ -58,7 +69,10 @@ class Transaction:
 
 
 class Replay:
-    """The transactions of one replica's log up to the entry `last`. open: by producer id."""
+    """The transactions of one replica's log up to the entry `last`.
+
+    open: by producer id.
+    """
 
     __slots__ = ("ended", "last", "open")
 
@@ -73,7 +87,10 @@ class Replay:
 
 
 class LogTransactions:
-    """Replays logs on demand. keys: the partitions that have had a transactional batch or a marker."""
+    """Replays logs on demand.
+
+    keys: the partitions that have had a transactional batch or a marker.
+    """
 
     def __init__(self) -> None:
         self.keys: set[str | None] = set()

@@ -18,7 +18,10 @@ _ACL_FIELDS = ("principal", "operation", "permission", "resource_type", "resourc
 
 @dataclass(slots=True)
 class RowChange:
-    """A record at `offset` changed a row. before: its value until then, or None."""
+    """A record at `offset` changed a row.
+
+    before: its value until then, or None.
+    """
 
     offset: int
     event: Event
@@ -27,8 +30,10 @@ class RowChange:
 
 
 class MetadataReplay:
-    """rows: the state after all committed records. changes: every change of a row, in order.
+    """Builds the metadata from the committed records, independently of the nodes' images.
 
+    rows: the state after all committed records.
+    changes: every change of a row, in order.
     on_zookeeper: the records stand for znodes. There a topic's settings are deleted separately.
     """
 

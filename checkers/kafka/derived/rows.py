@@ -43,7 +43,10 @@ class RowChecker(BaseChecker):
         source: str,
         is_on_one_branch: bool = False,
     ) -> None:
-        """Count a check, and report it unless `rows` equals `expected`. source: where `expected` comes from."""
+        """Count a check, and report it unless `rows` equals `expected`.
+
+        source: where `expected` comes from.
+        """
         self.compared(rule)
         if rows == expected:
             return

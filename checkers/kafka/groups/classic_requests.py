@@ -44,12 +44,15 @@ _FENCING_ERRORS = ("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_INSTANCE_I
 class _Group:
     """One generation at one coordinator.
 
-    began: the generation or the load. home: its partition of __consumer_offsets.
-    assignment: by member, once it is stored. proposals: those of the leader's SyncGroup requests.
+    began: the generation or the load.
+    home: its partition of __consumer_offsets.
+    assignment: by member, once it is stored.
+    proposals: those of the leader's SyncGroup requests.
     told, sent: the topics of each member, as the leader got them and as that member's JoinGroup had them.
     inherited: instance id -> the partitions of a replaced static member, until its successor is answered.
     storing: the instance ids whose replacement may still be written. That ends before the next assignment is stored.
-    rejoined: the members that have sent JoinGroup since. waiting: number -> such a request that has no response.
+    rejoined: the members that have sent JoinGroup since.
+    waiting: number -> such a request that has no response.
     """
 
     began: Event

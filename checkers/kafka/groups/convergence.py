@@ -60,13 +60,18 @@ _RECHECK_US = 250_000
 class _Group:
     """What is known about one group.
 
-    changed: the last event of its coordinators or consumers. busy_until_us: when all its applications poll again.
-    looked_us: when it was last checked. snapshot: that of the newest coordinator, if it is a consumer group.
-    loaded_us: when a coordinator last loaded it. joins_us: member id -> its last JoinGroup before the heal.
+    changed: the last event of its coordinators or consumers.
+    busy_until_us: when all its applications poll again.
+    looked_us: when it was last checked.
+    snapshot: that of the newest coordinator, if it is a consumer group.
+    loaded_us: when a coordinator last loaded it.
+    joins_us: member id -> its last JoinGroup before the heal.
     unled_since_us: its last snapshot, until a classic rebalance gives it a leader that watches the topics.
     is_replaced: a static member of the classic group was replaced without a rebalance.
-    assigned: the partitions in its last classic assignment. unchecked: why its last check was incomplete.
-    unobserved: the client nodes with a consumer that reports nothing. is_reported: it has broken the rule.
+    assigned: the partitions in its last classic assignment.
+    unchecked: why its last check was incomplete.
+    unobserved: the client nodes with a consumer that reports nothing.
+    is_reported: it has broken the rule.
     """
 
     changed: Event

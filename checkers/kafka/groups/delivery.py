@@ -49,7 +49,11 @@ from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class _Repetition(NamedTuple):
-    """A poll returned `offset` again. last: the former owner's last offset. since: the index of its gain."""
+    """A poll returned `offset` again.
+
+    last: the former owner's last offset.
+    since: the index of its gain.
+    """
 
     offset: int
     last: int
@@ -63,7 +67,8 @@ class _Repetition(NamedTuple):
 class _Partition:
     """One partition in one group.
 
-    returned: offset -> the first poll that returned it. commits: (offset, the event that showed it committed).
+    returned: offset -> the first poll that returned it.
+    commits: (offset, the event that showed it committed).
     records: offset -> what that poll returned there.
     read: consumer -> offset -> record, for what it has returned since it got the partition.
     in_doubt: the members that have had an indeterminate commit since they got the partition.

@@ -18,7 +18,10 @@ _Write = ev.CommitOffsets | ev.Txn
 
 
 class _Move(NamedTuple):
-    """A write that took effect between two events. skips_to: the group need not have read the records below it."""
+    """A write that took effect between two events.
+
+    skips_to: the group need not have read the records below it.
+    """
 
     since: int
     until: int

@@ -56,7 +56,8 @@ class Damage(NamedTuple):
     """One finding.
 
     what: what went wrong with how many records.
-    event: the one that shows it. others: the indexes of earlier events that are involved.
+    event: the one that shows it.
+    others: the indexes of earlier events that are involved.
     records: the first records of an application that it concerns, as `reference` names them.
     """
 

@@ -24,7 +24,11 @@ _Copy = tuple[Partition, Stored]
 
 
 class Duplicates(NamedTuple):
-    """damage: one finding for each cause. ambiguous: the number of copies that may be meant, or may be retries."""
+    """The records that the logs of one topic have more often than they were meant.
+
+    damage: one finding for each cause.
+    ambiguous: the number of copies that may be meant, or may be retries.
+    """
 
     damage: list[Damage]
     ambiguous: int = 0
@@ -39,7 +43,10 @@ class _Surplus(NamedTuple):
 
 
 def find_duplicates(logs: Sequence[tuple[Partition, Log]], reader: Reader, counts_restarts: bool) -> Duplicates:
-    """Check the logs of one topic. counts_restarts: a restarted instance must not write its records again."""
+    """Check the logs of one topic.
+
+    counts_restarts: a restarted instance must not write its records again.
+    """
     stored = retries.repeated(
         chain.from_iterable(batch.records for _, log in logs for batch in log.batches if batch.send is not None)
     )

@@ -120,7 +120,10 @@ def _missing(due: Sequence[Send], log: Log) -> Iterator[Missing]:
 
 
 def _why_unchecked(missing: Missing, newest: int) -> str | None:
-    """Return None if the record is lost. newest: the index of the last send that the log has."""
+    """Return None if the record is lost.
+
+    newest: the index of the last send that the log has.
+    """
     log, offset, promise = missing.log, missing.offset, missing.send.promise
     assert promise is not None
     if (offset or 0) < log.start_offset:

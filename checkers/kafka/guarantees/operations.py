@@ -33,7 +33,10 @@ _WEAK_ACKS = {"0": 0, "1": 1}
 
 
 class Absence(NamedTuple):
-    """Why the final reads lack an acknowledged record. reason: None for a loss that another rule reports."""
+    """Why the final reads lack an acknowledged record.
+
+    reason: None for a loss that another rule reports.
+    """
 
     fate: Count
     reason: Reason | None = None
@@ -168,7 +171,10 @@ def batches_of(pairs: Iterable[tuple[int, str]], sends: Mapping[str, Send], is_r
 
 
 def final_log(invocation: Event, read: ev.FinalRead, sends: Mapping[str, Send]) -> Log:
-    """Return what a final read has returned. sends: by their records."""
+    """Return what a final read has returned.
+
+    sends: by their records.
+    """
     is_committed = is_read_committed(invocation) or is_read_committed(read)
     pairs = sorted((offset, record) for offset, record in read.records)
     return Log(

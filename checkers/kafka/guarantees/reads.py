@@ -30,7 +30,10 @@ _ANOMALIES = {rule.name: rule for rule in (POLL_SKIP, POLL_ORDER)}
 
 
 class _Seen(NamedTuple):
-    """A record was at an offset by the time of the event. how: "acknowledged" or "read"."""
+    """A record was at an offset by the time of the event.
+
+    how: "acknowledged" or "read".
+    """
 
     offset: int
     record: str

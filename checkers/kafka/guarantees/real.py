@@ -109,7 +109,10 @@ class RealReader(OperationReader):
         return self._cause(partition, min(sent, default=None), ACKS_ALL)
 
     def _cause(self, partition: Partition, sent: Event | None, acks: int) -> Cause:
-        """Explain the loss of a record. sent: the event that sent it, if that is known."""
+        """Explain the loss of a record.
+
+        sent: the event that sent it, if that is known.
+        """
         for election in unclean_elections(self.state.timeline, partition.key):
             if sent is None or sent.index < election.end:
                 return election.cause

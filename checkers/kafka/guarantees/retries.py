@@ -20,8 +20,9 @@ K = TypeVar("K", bound=Hashable)
 
 @dataclass(slots=True, eq=False)
 class Intent:
-    """The sends of one record. meant: how often the application wanted it written.
+    """The sends of one record.
 
+    meant: how often the application wanted it written.
     repeats: (the earlier send, the one that sent it again).
     """
 

@@ -34,13 +34,16 @@ class Sequenced(NamedTuple):
 class Send:
     """Records that a producer sent to one partition at once. Where retries are visible, each is a send of its own.
 
-    number: its place in the order of all sends. producer: its name in a message. name: that of an application's batch.
+    number: its place in the order of all sends.
+    producer: its name in a message.
+    name: that of an application's batch.
     channel: sends with the same channel must keep their order; None if nothing is promised.
     owner, life: the application instance that can send the records again, and how often it had been stopped before.
     stamps: the records' timestamps. They help only to tell a retry from a record that is repeated on purpose.
     has_hidden_retries: the client retries without idempotence, and the history does not show it.
     is_hidden: a client's read may leave the records out, as it does with markers.
-    promise: the event from which the records must stay in the log. offset: where, if that is known.
+    promise: the event from which the records must stay in the log.
+    offset: where, if that is known.
     doubt: the index of the event from which the producer has reason to send the records again.
     """
 
@@ -74,7 +77,10 @@ class Send:
 
 
 class Batch(NamedTuple):
-    """Records at consecutive offsets of a log. send: the one that has these records; None if it is not checked."""
+    """Records at consecutive offsets of a log.
+
+    send: the one that has these records; None if it is not checked.
+    """
 
     offset: int
     records: Sequence[str]
@@ -97,7 +103,8 @@ class Stored(NamedTuple):
 class Log:
     """A partition's records as they were seen at the end, in the order of their offsets.
 
-    event: the one that shows them. source: what that is, for a message.
+    event: the one that shows them.
+    source: what that is, for a message.
     began: it need not have the records that were promised from the event with this index on.
     is_whole: the log ends here. A client's read proves that only with a later record, as the high watermark may lag.
     compacted_below: below this offset, compaction may have removed records.
@@ -136,8 +143,9 @@ class Log:
 
 
 class Read(NamedTuple):
-    """What one poll or final read returned from one partition. may_skip: it leaves out aborted records.
+    """What one poll or final read returned from one partition.
 
+    may_skip: it leaves out aborted records.
     from_offset, instance, connection: those of an application's fetch.
     """
 
@@ -152,7 +160,10 @@ class Read(NamedTuple):
 
 
 class Commit(NamedTuple):
-    """An offset that a group has committed. event: its acknowledgement, or that of its transaction."""
+    """An offset that a group has committed.
+
+    event: its acknowledgement, or that of its transaction.
+    """
 
     offset: int
     event: Event
@@ -162,10 +173,12 @@ class Commit(NamedTuple):
 class Partition:
     """One partition of one topic. A topic that is deleted and created again has new partitions.
 
-    key: such as "orders-0". topic_id: tells such topics apart.
+    key: such as "orders-0".
+    topic_id: tells such topics apart.
     log: the committed records at the end, or before the deletion; None if they are not known.
     finals: the logs that must have the promised records. The last one decides what could not be checked.
-    commits: by group, in their order. leaders: the events that show its leaders.
+    commits: by group, in their order.
+    leaders: the events that show its leaders.
     """
 
     key: str
@@ -186,7 +199,8 @@ class Partition:
 class Reader(Consumer):
     """Takes events, and returns the partitions at the end.
 
-    gaps: why the record is incomplete. notes: what users should know besides.
+    gaps: why the record is incomplete.
+    notes: what users should know besides.
     """
 
     def __init__(self, header: Header, state: SharedState) -> None:

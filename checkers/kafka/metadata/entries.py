@@ -52,8 +52,9 @@ _Resource = tuple[str, str]
 
 @dataclass(slots=True)
 class _Request:
-    """A client's operation. oldest_offset: of the oldest state that a server had when it began.
+    """A client's operation.
 
+    oldest_offset: of the oldest state that a server had when it began.
     ended: the index of the event after which it can have no more effect; None if there is none yet.
     """
 

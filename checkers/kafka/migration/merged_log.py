@@ -26,8 +26,9 @@ Record = tuple[int, str, ev.RecordFields]
 class _Side(MetadataTables):
     """The metadata of one side.
 
-    end: the offset after its last record. last_records: entries -> the last record that set them. brokers: id ->
-    registration.
+    end: the offset after its last record.
+    last_records: entries -> the last record that set them.
+    brokers: id -> registration.
     """
 
     def __init__(self) -> None:

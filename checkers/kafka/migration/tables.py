@@ -19,7 +19,11 @@ _STATE = ("leader", "leader_epoch", "isr", "leader_recovery_state")
 
 
 class MetadataTables:
-    """entries: the current value of each entry. topics: topic id -> name, including deleted topics."""
+    """The metadata of one side of a migration, in a form that can be compared with the other side's.
+
+    entries: the current value of each entry.
+    topics: topic id -> name, including deleted topics.
+    """
 
     def __init__(self) -> None:
         self.entries: dict[Entry, Any] = {}

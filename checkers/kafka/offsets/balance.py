@@ -17,7 +17,10 @@ from fencepost.histories.header import Header
 
 
 class _Commit(NamedTuple):
-    """An acknowledged commit. answer: the index of its `ok`."""
+    """An acknowledged commit.
+
+    answer: the index of its `ok`.
+    """
 
     answer: int
     group: str
@@ -47,7 +50,10 @@ class CommitBalance:
             self._compared[group, partition] = max(invocation.index, self._compared.get((group, partition), 0))
 
     def lost(self, answer: int, is_expected: bool) -> None:
-        """Note that a read did not return a commit. answer: the index of the commit's `ok`."""
+        """Note that a read did not return a commit.
+
+        answer: the index of the commit's `ok`.
+        """
         if self._losses.get(answer) != Count.LOST:
             self._losses[answer] = Count.EXPECTED_LOSSES if is_expected else Count.LOST
 

@@ -34,7 +34,10 @@ RETAINED = timed_rule("OffsetKeptForRetention", "An offset expires only after it
 
 
 class _Commit(NamedTuple):
-    """An accepted offset and its record. retention_us: the one that its request had, if any."""
+    """An accepted offset and its record.
+
+    retention_us: the one that its request had, if any.
+    """
 
     event: Event
     entry: LogEntry | None

@@ -228,8 +228,10 @@ class CommittedOffsets(Generations):
         event: Event,
         may_lag: bool = False,
     ) -> None:
-        """place: (store, group, topic-partition). epoch: the coordinator epoch, or the server's last zxid.
+        """Compare a fetched offset with the commits that it may return.
 
+        place: (store, group, topic-partition).
+        epoch: the coordinator epoch, or the server's last zxid.
         may_lag: the fetch may return any earlier commit.
         """
         self._balance.compared(place[1], place[2], invocation)

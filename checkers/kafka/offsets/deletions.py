@@ -52,7 +52,9 @@ OffsetOperation = ev.OffsetFetch | ev.DeleteOffsets | ev.DeleteGroup
 class _Deletion:
     """The commits that were accepted before the event `since` are deleted, as `event` shows.
 
-    epoch: the coordinator's. tombstone: its log and its entry. topic_id: it holds only if that topic was removed.
+    epoch: the coordinator's.
+    tombstone: its log and its entry.
+    topic_id: it holds only if that topic was removed.
     """
 
     since: int
@@ -216,7 +218,10 @@ class OffsetDeletions(BaseChecker):
                 return
 
     def _is_visible(self, deletion: _Deletion, home: str, begun: _Open, fetch: ev.OffsetFetch) -> bool:
-        """Return whether the fetch must reflect the deletion. home: the group's partition of __consumer_offsets."""
+        """Return whether the fetch must reflect the deletion.
+
+        home: the group's partition of __consumer_offsets.
+        """
         if deletion.event.index > begun.invocation.index or fetch.coordinator_epoch < deletion.epoch:
             return False
         if deletion.topic_id is not None:

@@ -45,7 +45,10 @@ IN_USE = Rule(
 
 @dataclass(slots=True)
 class _GroupState:
-    """What one coordinator, in one coordinator epoch, has decided. assigned: partition -> (member, generation)."""
+    """What one coordinator, in one coordinator epoch, has decided.
+
+    assigned: partition -> (member, generation).
+    """
 
     members: dict[str, str | None] = field(default_factory=dict)
     removed: dict[str, Event] = field(default_factory=dict)

@@ -51,7 +51,11 @@ AGREE = Rule(
 
 @dataclass(slots=True)
 class _PartitionOffset:
-    """One group's offset of one partition in ZooKeeper. owner: the event of the claim. committed: the last commit."""
+    """One group's offset of one partition in ZooKeeper.
+
+    owner: the event of the claim.
+    committed: the last commit.
+    """
 
     owner: ev.PartitionOwned | None = None
     committed: ev.OffsetCommitAccepted | None = None

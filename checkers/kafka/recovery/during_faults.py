@@ -70,7 +70,10 @@ COMMIT = timed_rule(
 
 @dataclass(slots=True)
 class _Leader:
-    """The broker that began to lead a partition in its newest epoch. min_isr: the effective min.insync.replicas."""
+    """The broker that began to lead a partition in its newest epoch.
+
+    min_isr: the effective min.insync.replicas.
+    """
 
     node: int = -1
     epoch: int = -1

@@ -34,7 +34,10 @@ class CachedPartition(NamedTuple):
 
 
 class Cache(NamedTuple):
-    """What a ZooKeeper-mode broker knows. partitions: name -> the data of a `CachedPartition`."""
+    """What a ZooKeeper-mode broker knows.
+
+    partitions: name -> the data of a `CachedPartition`.
+    """
 
     partitions: Mapping[str, Mapping[str, Any]]
 
@@ -60,7 +63,11 @@ AWAIT = "await-dual-writes"
 
 
 class Operator(NamedTuple):
-    """The operator of a migration. next: the step that it has not completed. node: the node of that step."""
+    """The operator of a migration.
+
+    next: the step that it has not completed.
+    node: the node of that step.
+    """
 
     next: str | None = None
     rolls_back: bool = False

@@ -47,7 +47,8 @@ def blocked_by_transaction(state: SharedState, survivors: Survivors, rule: Rule,
     """Return the transaction that blocks a service. It is an expected loss only if that transaction cannot end.
 
     An open transaction blocks read_committed and stable fetches of offsets in its partitions. A client that waits for a
-    transaction does not poll, so it blocks the rebalance of its group. places: the partitions that the service needs.
+    transaction does not poll, so it blocks the rebalance of its group.
+    places: the partitions that the service needs.
     """
     logs, timed_out = state.transaction_logs, state.transactions.timed_out
     found = []

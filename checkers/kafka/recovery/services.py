@@ -79,7 +79,11 @@ LOADING = ("COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR")
 
 
 class Service(NamedTuple):
-    """The rule that an operation tests. about: its key is a `partition`, `group` or `cluster`. words: for messages."""
+    """The rule that an operation tests.
+
+    about: its key is a `partition`, `group` or `cluster`.
+    words: for messages.
+    """
 
     rule: Rule
     about: str
@@ -104,9 +108,12 @@ SERVICE_RULES = tuple(dict.fromkeys(service.rule for service in SERVICES.values(
 class Attempts:
     """The late operations of one kind on one key.
 
-    answered: one of them succeeded. open: process -> start time of its open operation.
-    failed: the start times of the failures that count. loading: those of them that failed with `LOADING`.
-    stale_errors: the (client, error) pairs of `STALE` that were ignored once. error, event: the last failure.
+    answered: one of them succeeded.
+    open: process -> start time of its open operation.
+    failed: the start times of the failures that count.
+    loading: those of them that failed with `LOADING`.
+    stale_errors: the (client, error) pairs of `STALE` that were ignored once.
+    error, event: the last failure.
     replicas: the replication factor, for `create-topic`.
     """
 
@@ -143,7 +150,10 @@ class Attempts:
 
 
 class LateOperations(Consumer):
-    """Collects the late operations. clients: a process id modulo this number is its client."""
+    """Collects the late operations.
+
+    clients: a process id modulo this number is its client.
+    """
 
     consumes = frozenset({"poll", *SERVICES})
 

@@ -244,7 +244,10 @@ class Disruptions(BaseChecker):
         return self._are_settled(involved, heard, "groups")
 
     def _report(self, event: Event, what: str, node: int, *others: int, timeouts: Collection[str] = ()) -> None:
-        """timeouts: the kinds of member whose timeouts can cause it; by default those of a controller's decision."""
+        """Report a disruption, unless a fault or a short timeout explains it.
+
+        timeouts: the kinds of member whose timeouts can cause it; by default those of a controller's decision.
+        """
         if not (has_known_timing(self.header) and all(self._slack[kind] for kind in timeouts or self._of_controller)):
             self.skip(NEEDLESS, TIGHT_TIMING)
             return

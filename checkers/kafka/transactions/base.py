@@ -71,7 +71,10 @@ class TransactionChecker(BaseChecker):
         return self.header.is_real_kafka
 
     def cause_of(self, *transactions: Transaction, shown_by: Event | None = None, **more: Any) -> Cause:
-        """Return the cause of a finding about these transactions. more: other fields of `Subject`."""
+        """Return the cause of a finding about these transactions.
+
+        more: other fields of `Subject`.
+        """
         subject = subject_of(self.state, *transactions)._replace(shown_by=_index(shown_by), **more)
         return cause_for(self.header, self.state, subject)
 

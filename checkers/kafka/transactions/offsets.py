@@ -38,7 +38,11 @@ STABLE = Rule(
 
 
 class _Commit(NamedTuple):
-    """An accepted offset or a tombstone. position: (coordinator epoch, record offset). record: in a transaction."""
+    """An accepted offset or a tombstone.
+
+    position: (coordinator epoch, record offset).
+    record: in a transaction.
+    """
 
     position: tuple[int, int]
     offset: int

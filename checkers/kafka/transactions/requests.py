@@ -81,7 +81,10 @@ class TransactionRequests(ExchangeChecker):
         self._busy_us: dict[tuple[int, str, State | None], set[int]] = {}
 
     def _possible(self, key: str, node: int, before: int = NOW, may_lag: bool = False) -> list[State | None]:
-        """Return the states that the node can have in memory, the latest first. may_lag: the last may be pending."""
+        """Return the states that the node can have in memory, the latest first.
+
+        may_lag: the last may be pending.
+        """
         found: list[State | None] = []
         for state in reversed(self.state.transaction_logs.states.get(key, ())):
             log = state.partition.replicas.get(node)

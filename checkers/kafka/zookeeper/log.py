@@ -66,7 +66,11 @@ _EPOCH_FILES = ("zookeeper-accepted-epoch", "zookeeper-current-epoch")
 
 
 class _Log:
-    """One server's log. entries: (zxid, digest) of transactions after `base_zxid`. start: the first one's offset."""
+    """One server's log.
+
+    entries: (zxid, digest) of transactions after `base_zxid`.
+    start: the first one's offset.
+    """
 
     __slots__ = ("base_zxid", "entries", "start")
 
@@ -261,7 +265,10 @@ class ZooKeeperLog(BaseChecker):
             )
 
     def _note_forgotten(self, event: Event, others: int) -> None:
-        """Record a wiped disk if too few servers still have its content. others: the number that have it."""
+        """Record a wiped disk if too few servers still have its content.
+
+        others: the number that have it.
+        """
         if majority_can_forget(others, len(self.header.zookeepers)):
             self._wiped.append((event.index, max(self._accepted_epoch, self._newest_epoch)))
 

@@ -259,7 +259,8 @@ class ZooKeeperSessions(BaseChecker):
 def _shows_change(event: ev.ZkAnswered, watched_zxid: int | None, zxid: int | None) -> bool:
     """Return whether a response shows that a znode has changed since the watch was set.
 
-    watched_zxid: None if the znode did not exist then. zxid: of its last change; None if the response has none.
+    watched_zxid: None if the znode did not exist then.
+    zxid: of its last change; None if the response has none.
     """
     if event.error == "NONODE":
         return watched_zxid is not None and event.operation != "Create"

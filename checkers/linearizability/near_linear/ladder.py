@@ -120,7 +120,8 @@ def avoiding(avoided: int) -> Choice:
 class UnplacedWrite:
     """A write whose level is unknown. It may fill a hole: a level with no known writer.
 
-    value: the value that it wrote. level: the only level that it can have produced, or None for any.
+    value: the value that it wrote.
+    level: the only level that it can have produced, or None for any.
     """
 
     operation: Operation
@@ -132,7 +133,8 @@ class UnplacedWrite:
 class HoleAssignment:
     """An assignment of writes to holes.
 
-    makers: level -> its write. unfilled: the first hole that no write can fill.
+    makers: level -> its write.
+    unfilled: the first hole that no write can fill.
     exact: whether no other assignment could be better.
     left: the writes that fill no hole.
     """

@@ -19,8 +19,10 @@ from fencepost.checkers.linearizability.pure.transitions import Transitions
 class Pending(NamedTuple):
     """A pending operation, as the searches see it.
 
-    deadline: the position of its return among the part's events. bit: its slot.
-    class_id: see `Transitions`. operation: its index in the part's operations.
+    deadline: the position of its return among the part's events.
+    bit: its slot.
+    class_id: see `Transitions`.
+    operation: its index in the part's operations.
     """
 
     deadline: int
@@ -41,12 +43,15 @@ class CrashedClass(NamedTuple):
 class Part:
     """One part of the history, prepared for the searches.
 
-    operations: the operations, as the caller gave them. initial: the number of the initial state.
+    operations: the operations, as the caller gave them.
+    initial: the number of the initial state.
     pendings: a `Pending` for each operation, or None for a crashed one.
-    events: an operation's index for its call, and -1 - index for its return. returns: the number of returns.
+    events: an operation's index for its call, and -1 - index for its return.
+    returns: the number of returns.
     width: the most operations that are pending at once, including crashed ones.
     explored: the number of configurations that the probe explored.
-    crashed: the classes of crashed operations. crashed_class: operation index -> index in `crashed`.
+    crashed: the classes of crashed operations.
+    crashed_class: operation index -> index in `crashed`.
     """
 
     key: Hashable

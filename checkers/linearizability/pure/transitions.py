@@ -15,7 +15,8 @@ REFUSED = -1
 class Transitions:
     """One model's classes, states and transitions. All parts of a history share them.
 
-    samples: one operation of each class. pure: whether each class is read-only.
+    samples: one operation of each class.
+    pure: whether each class is read-only.
     target: for each class, the state after it if it is a blind overwrite; otherwise None.
     states, values: the number of each state, and the state of each number.
     memo: for each class, state -> next state, or `REFUSED` if the operation is illegal there.

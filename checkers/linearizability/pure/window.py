@@ -9,7 +9,8 @@ class Window:
     """The pending operations just before a return.
 
     returning: the operation that returns; None after the last return.
-    place: the number of earlier returns. position: the index of this return among the part's events.
+    place: the number of earlier returns.
+    position: the index of this return among the part's events.
     pure: the pending pure operations. Those from index `fresh` on were called after the previous return.
     active: the other pending operations that will return, sorted by deadline.
     called: for each class of crashed operations, the number that have been called.

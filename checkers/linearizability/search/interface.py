@@ -26,7 +26,8 @@ PROGRESS = tuple(Progress)
 class FrontierEntry(NamedTuple):
     """One configuration just before the failing return. Operations are indexes into the part's operations.
 
-    state: the object's state. taken: the pending operations that are linearized.
+    state: the object's state.
+    taken: the pending operations that are linearized.
     crashed_used: the crashed operations that are linearized.
     shared, rest: the linearization is the first `shared` operations of the first entry's, then `rest`.
     """
@@ -41,7 +42,8 @@ class FrontierEntry(NamedTuple):
 class FailurePoint(NamedTuple):
     """The return at which a search failed.
 
-    operation: the operation whose return no configuration allows. returned: the number of earlier returns.
+    operation: the operation whose return no configuration allows.
+    returned: the number of earlier returns.
     pending: the other pending operations.
     frontier_entries: the first few configurations before the return, sorted by the number of crashed operations used.
     more: the number of omitted configurations.

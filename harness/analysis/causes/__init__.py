@@ -52,7 +52,10 @@ class Causes:
         return None if self._trace is None else (self._trace, Exchanges(self.past, self._trace))
 
     def subject(self, violation: Mapping[str, Any]) -> Subject:
-        """Return what a violation is about. violation: as in `results.json`."""
+        """Return what a violation is about.
+
+        violation: as in `results.json`.
+        """
         indexes = list(violation.get("events") or ())
         evidence = {event.index: event for event in self._events if event.index in indexes}
         return Subject(self.past, violation, [evidence[index] for index in indexes if index in evidence])
@@ -62,7 +65,8 @@ class Causes:
     ) -> list[Step]:
         """Return the steps that lead to a violation, in time order; none if an event is malformed.
 
-        passing: variations of the run that pass. needed: by a fault's index, whether the violation needs it.
+        passing: variations of the run that pass.
+        needed: by a fault's index, whether the violation needs it.
         """
         try:
             subject = self.subject(violation)

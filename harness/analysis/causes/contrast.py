@@ -17,7 +17,10 @@ _PROGRESS = ("end_offset",)
 
 
 class PassingRun(NamedTuple):
-    """A variation of the failing run that breaks no rule. words: what was changed."""
+    """A variation of the failing run that breaks no rule.
+
+    words: what was changed.
+    """
 
     words: str
     events: Sequence[Event]

@@ -38,9 +38,12 @@ _MIN_SCORE = 2.0
 class Step(NamedTuple):
     """One step to a violation.
 
-    time_us, node: when and where it happened. words: what happened, with the time. remarks: the circumstances.
+    time_us, node: when and where it happened.
+    words: what happened, with the time.
+    remarks: the circumstances.
     kind: "fault", "event", or "contrary" if a remark says that the node acted against the state of the cluster.
-    events: the indexes of its events. position: the index of the last event up to the step.
+    events: the indexes of its events.
+    position: the index of the last event up to the step.
     message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.
     """
 
@@ -86,7 +89,10 @@ def _kind(candidate: Candidate) -> tuple[Any, ...]:
 
 
 def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
-    """Return whether a candidate is part of a better one's step. share: the ratio of their scores."""
+    """Return whether a candidate is part of a better one's step.
+
+    share: the ratio of their scores.
+    """
     if _is_fault(other) or _is_fault(best) or other.node != best.node:
         return False
     apart_us = abs(other.time_us - best.time_us)
@@ -189,7 +195,11 @@ class Wording:
     def _step(
         self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]
     ) -> tuple[Step, list[Remark]]:
-        """Return a step and its remarks. sent: the messages that other steps describe. times_us: those of all steps."""
+        """Return a step and its remarks.
+
+        sent: the messages that other steps describe.
+        times_us: those of all steps.
+        """
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
             words = self.sentence(best.event)

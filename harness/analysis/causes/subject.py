@@ -53,11 +53,16 @@ def _only_allocates_producer_ids(event: Event) -> bool:
 class Subject:
     """The partitions, groups and nodes of one violation.
 
-    violation: as in `results.json`. is_overdue: something did not happen in time. evidence: the events that show it.
+    violation: as in `results.json`.
+    is_overdue: something did not happen in time.
+    evidence: the events that show it.
     has_coordinator: one of its keys is a group or a transactional id.
-    last_us, end: the time of the last event that can be a cause, and the index after it. onset_us: since when it has
-    been wrong. keys: its partitions, groups and transactional ids. producers: the ids' producers.
-    times_us, offsets, errors: those in its message. input: the partition and offset of a pipeline's input record.
+    last_us, end: the time of the last event that can be a cause, and the index after it.
+    onset_us: since when it has been wrong.
+    keys: its partitions, groups and transactional ids.
+    producers: the ids' producers.
+    times_us, offsets, errors: those in its message.
+    input: the partition and offset of a pipeline's input record.
     """
 
     def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:

@@ -27,7 +27,8 @@ class Message:
 
     arrived_us, arrived_step: when it reached the receiver's socket, where it may still be unread; None if it was lost.
     answers: for a response, its request.
-    read_us, read_step: when the receiver read it; None if it never did. read_event: the number of events before that.
+    read_us, read_step: when the receiver read it; None if it never did.
+    read_event: the number of events before that.
     """
 
     source: int

@@ -14,7 +14,8 @@ def handling(past: Past, partition: str, offset: int, before: int) -> Iterator[t
     """Yield the requests that decided what became of an input record, each with its remarks.
 
     They are its first and last delivery, the first commit past it, and the first start from a committed offset after
-    its first delivery. before: the index of the first event that is left out.
+    its first delivery.
+    before: the index of the first event that is left out.
     """
     fetches = [
         one

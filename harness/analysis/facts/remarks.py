@@ -66,7 +66,10 @@ _REMARKERS: dict[type[Event], tuple[_Remarker, ...]] = {
 
 
 def remarks_on(past: Past, event: Event, about: Collection[str]) -> list[Remark]:
-    """Return the remarks about an event. about: the partitions that matter in an event that concerns several."""
+    """Return the remarks about an event.
+
+    about: the partitions that matter in an event that concerns several.
+    """
     try:
         general = (_other_epochs, _superseded) if event.type == OBSERVE else ()
         found = [

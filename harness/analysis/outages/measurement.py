@@ -41,7 +41,8 @@ _OF_FAULTS = (ev.Injected, ev.Heal, ev.EndedEarly)
 class Outage:
     """An interval in which a service was unavailable. Times are virtual microseconds.
 
-    what: one of `SERVICES`. key: the topic-partition; None for the controller.
+    what: one of `SERVICES`.
+    key: the topic-partition; None for the controller.
     ended: False if the outage lasted to the end of the run.
     fault: the kind of the fault that caused it; None if no fault was active at the nodes involved.
     setting: the property that determines its length, as `name=value`; None if it lasts until the nodes return.
@@ -67,9 +68,11 @@ def outages(header: Header, events: Sequence[Event]) -> list[Outage]:
 
 @dataclass(slots=True)
 class _Partition:
-    """A partition that is measured. since: the index of its first event; earlier roles are of a deleted topic.
+    """A partition that is measured.
 
-    latest: the leader with the highest epoch, even if it leads no more. led: the last leader that served clients.
+    since: the index of its first event; earlier roles are of a deleted topic.
+    latest: the leader with the highest epoch, even if it leads no more.
+    led: the last leader that served clients.
     leaders: the brokers among `replicas` that lead, by their epochs.
     """
 

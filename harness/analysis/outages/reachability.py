@@ -15,7 +15,12 @@ FOREVER_US = 1 << 62
 
 
 class Reachability:
-    """next_end_us: when the next cut or hold ends. cuts: directed links. holds: link -> its latest start."""
+    """Follows which nodes can reach each other while network faults come and go.
+
+    next_end_us: when the next cut or hold ends.
+    cuts: directed links.
+    holds: link -> its latest start.
+    """
 
     def __init__(self, timeline: Timeline) -> None:
         self._timeline = timeline

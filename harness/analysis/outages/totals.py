@@ -23,7 +23,11 @@ _MOST_LENGTHS = 6000
 
 @dataclass(slots=True)
 class OutageStats:
-    """lengths_us: service -> fault -> length -> the number of outages. worst: the longest outage of each service."""
+    """The outages of one run, or the sum of several.
+
+    lengths_us: service -> fault -> length -> the number of outages.
+    worst: the longest outage of each service.
+    """
 
     lengths_us: dict[str, dict[str, dict[int, int]]] = field(default_factory=dict)
     worst: dict[str, Outage] = field(default_factory=dict)

@@ -43,7 +43,10 @@ class Controlled(Protocol):
 
 
 def routes_of(cluster: Controlled, locked: Locked) -> Routes:
-    """Return the requests. locked: holds the cluster's run."""
+    """Return the requests.
+
+    locked: holds the cluster's run.
+    """
     refused: dict[str, Gap] = {}
     return {
         ("POST", "/faults"): partial(_inject_or_record_gap, cluster, threading.Lock(), refused),

@@ -39,7 +39,8 @@ class Miss(Enum):
 class Signalled:
     """One fault on one instance of one command.
 
-    event: the index of the fault's event. miss: None as long as nothing speaks against a hit.
+    event: the index of the fault's event.
+    miss: None as long as nothing speaks against a hit.
     """
 
     event: int

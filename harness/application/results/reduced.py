@@ -6,11 +6,15 @@ from typing import Any
 
 @dataclass(slots=True)
 class Reduced:
-    """What became of a failure. returned: in how many of its `repeats`. before: its number of faults.
+    """What became of a failure.
 
-    faults, run_directory: of the smallest run that broke the rule. runs: all that were needed.
+    returned: in how many of its `repeats`.
+    before: its number of faults.
+    faults, run_directory: of the smallest run that broke the rule.
+    runs: all that were needed.
     finished: no single fault can be removed, as far as the tries show.
-    is_exact: a repetition should be the same run. difference: where it first differs, or None.
+    is_exact: a repetition should be the same run.
+    difference: where it first differs, or None.
     part: the name of the instances that the smallest run has, or None if it has all.
     """
 

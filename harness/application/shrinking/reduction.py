@@ -44,7 +44,8 @@ _RISK, _MOST_TRIES = 0.25, 4
 class Attempt:
     """A run in search of a violation of `rule`. If it has one, it is stored under `name`, unless that is None.
 
-    repeats: the directory of the run that it repeats, if it does. symptom: what the violation must have, if anything.
+    repeats: the directory of the run that it repeats, if it does.
+    symptom: what the violation must have, if anything.
     """
 
     plan: Plan
@@ -56,7 +57,11 @@ class Attempt:
 
 
 class Smaller(NamedTuple):
-    """A smaller run. only: as in `Run`. part: the name of those instances, if they are fewer than before."""
+    """A smaller run.
+
+    only: as in `Run`.
+    part: the name of those instances, if they are fewer than before.
+    """
 
     faults: Faults
     only: Sequence[int]
@@ -65,10 +70,13 @@ class Smaller(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Tried:
-    """violation: of the rule, or None. injected: the indexes of the faults that happened.
+    """The outcome of one run with a smaller schedule.
 
+    violation: of the rule, or None.
+    injected: the indexes of the faults that happened.
     difference: where an exact run first differs from the one that it repeats, or None.
-    guesses: the smaller runs to try first, if it is exact. errors: as `Plan.errors_in` returns them.
+    guesses: the smaller runs to try first, if it is exact.
+    errors: as `Plan.errors_in` returns them.
     """
 
     violation: dict[str, Any] | None
@@ -192,7 +200,10 @@ class _Search:
         return min(_MOST_TRIES, math.ceil(math.log(_RISK) / math.log(1 - rate)))
 
     def _shrink(self, found: Tried, injected: list[int]) -> None:
-        """found: a repetition that has failed."""
+        """Remove faults for as long as the rule is still broken.
+
+        found: a repetition that has failed.
+        """
         self._best, self.result.faults = found, _written(without(_read(self._run.faults), injected))
         if self._plan.is_exact and found.violation is not None:
             self._symptom = self._plan.symptom(found.violation)

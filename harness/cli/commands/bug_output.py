@@ -93,7 +93,10 @@ def progress_callback(
 
 
 def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_json: bool) -> None:
-    """Print the table, or one JSON object. ordered: the number of bugs that were requested."""
+    """Print the table, or one JSON object.
+
+    ordered: the number of bugs that were requested.
+    """
     middle = medians(hunted)
     if as_json:
         print_json({"bugs": [one.to_data() for one in hunted], "medians": middle, "interrupted": interrupted})

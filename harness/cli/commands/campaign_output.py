@@ -68,7 +68,8 @@ def print_campaign(
 ) -> None:
     """Print the verdict, the failures, the details, and what to try next.
 
-    warnings: about the user's settings that had no effect. shrunk: the minimal failure of each rule.
+    warnings: about the user's settings that had no effect.
+    shrunk: the minimal failure of each rule.
     """
     screen, cluster = Screen(verbose=verbose), cluster_under_test(campaign.config.spec)
     smallest = {rule: shrink_output.failure_of(one) for rule, one in (shrunk or {}).items()}
@@ -278,7 +279,10 @@ def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[s
 
 
 def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
-    """Print the campaign as one JSON object. shrunk: the shrunk failure of each rule."""
+    """Print the campaign as one JSON object.
+
+    shrunk: the shrunk failure of each rule.
+    """
     config = campaign.config
     of_model = {
         "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
@@ -351,7 +355,8 @@ def junit_cases(
     """Yield a case for each seed, and one for the whole campaign if no seed explains why it is not valid.
 
     The seeds that were asked for, but that the time limit left out, are one skipped case.
-    shrunk: the directory of each rule's minimal failure. notes: those of every seed.
+    shrunk: the directory of each rule's minimal failure.
+    notes: those of every seed.
     """
     valid = 0
     for outcome in campaign.all_outcomes():
@@ -387,7 +392,10 @@ def junit_cases(
 
 
 def print_soak(campaign: Campaign, unlogged: SeedRange | None, totals: Sequence[Total], as_json: bool) -> None:
-    """Print the campaign unless all is well, then the totals of the log. unlogged: the seeds that the log lacks."""
+    """Print the campaign unless all is well, then the totals of the log.
+
+    unlogged: the seeds that the log lacks.
+    """
     config, page = campaign.config, Printer()
     logged = campaign.done - (0 if unlogged is None else unlogged.seeds)
     if as_json:

@@ -76,7 +76,11 @@ def campaign(as_json: bool, junit: Path | None, guide: str | None, **options: An
 
 
 def campaign_config(spec: "RunSpec", seeds: int | None, options: dict[str, Any], **more: Any) -> "CampaignConfig":
-    """Return the campaign that the shared options describe. seeds: None for as many as fit. Raises InputError."""
+    """Return the campaign that the shared options describe.
+
+    seeds: None for as many as fit.
+    Raises InputError.
+    """
     from fencepost.harness.runs.store import check_store
     from fencepost.harness.search.results import UNLIMITED, CampaignConfig
 

@@ -102,7 +102,10 @@ def require_packages(*packages: str) -> None:
 
 
 def run_and_report(target: "Target", options: dict[str, Any]) -> int:
-    """Run the test, store it and print the verdict. Return the exit code. options: those of `REAL_RUN`."""
+    """Run the test, store it and print the verdict. Return the exit code.
+
+    options: those of `REAL_RUN`.
+    """
     from fencepost.harness.real.run.course import real_run, requested
     from fencepost.harness.runs.store import check_store
     from fencepost.harness.schedules.schedule_file import given_schedule

@@ -83,7 +83,10 @@ def _answered(key: str, error: object, record: Any) -> None:
 
 
 class _Member:
-    """A consumer. records: those of the current `poll`, without the partitions that were revoked during it."""
+    """A consumer.
+
+    records: those of the current `poll`, without the partitions that were revoked during it.
+    """
 
     def __init__(self, job: Job, on_record: Callable[[Any, Any], None] = lambda *_: None) -> None:
         strategy = {"partition.assignment.strategy": "cooperative-sticky"} if job.is_cooperative else {}

@@ -93,7 +93,11 @@ def give_up(error: Exception) -> NoReturn:
 
 
 class Job:
-    """The driver's job. steps: endless. producer, consumer: the settings, by Kafka's names."""
+    """The driver's job.
+
+    steps: endless.
+    producer, consumer: the settings, by Kafka's names.
+    """
 
     def __init__(self) -> None:
         data = json.loads(os.environ["FENCEPOST_JOB"])

@@ -132,7 +132,10 @@ class ClusterRun:
         return True
 
     def _count(self, subject: str, untested: str | None) -> None:
-        """Count this example for a subject. untested: why it has not tested the subject, or None."""
+        """Count this example for a subject.
+
+        untested: why it has not tested the subject, or None.
+        """
         if self.by_chance:
             desire(subject, untested is None, untested or "")
         if untested is None:

@@ -81,10 +81,11 @@ class ClusterMachine(RuleBasedStateMachine):
     """Subclass it, add rules and invariants (see `hypothesis.stateful`), and let pytest collect its `TestCase`.
 
     mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile, workload: as for the
-    `fencepost` marker. They override the module's marker; that of a test or a class overrides them.
-    duration: the shortest fault period. By default it ends with the last step.
+        `fencepost` marker. They override the module's marker; that of a test or a class overrides them. duration: the
+        shortest fault period. By default it ends with the last step.
     seed: the seed of all choices that Hypothesis does not make; `--fencepost-seed` overrides it.
-    topics: the topics, each with two partitions. kinds: the kinds of fault to generate; None for all.
+    topics: the topics, each with two partitions.
+    kinds: the kinds of fault to generate; None for all.
 
     Set a rule to None to remove it. Raises InputError for an invalid attribute.
     """
@@ -152,7 +153,10 @@ class ClusterMachine(RuleBasedStateMachine):
         acks: int | str = -1,
         idempotent: bool = False,
     ) -> None:
-        """A client writes `count` records to a partition. acks: "all" (or -1), 1 or 0."""
+        """A client writes `count` records to a partition.
+
+        acks: "all" (or -1), 1 or 0.
+        """
         topic, index = split_partition(partition)
         self.operate(
             "produce",

@@ -34,8 +34,9 @@ OPTIONS: Mapping[str, Any] = {
 
 
 def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> list[RunSpec]:
-    """Return one spec for each seed. only_seed: overrides the seeds in the options.
+    """Return one spec for each seed.
 
+    only_seed: overrides the seeds in the options.
     Raises InputError, prefixed with `where`, for an unknown or invalid argument.
     """
     for name in options:

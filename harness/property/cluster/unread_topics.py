@@ -19,7 +19,11 @@ _SO = "so no assertion about a record was run"
 
 
 class Unread(NamedTuple):
-    """gaps: why the test has no evidence about its consumer. notes: the other topics without a received record."""
+    """What to tell a test whose consumers got no record from some topics.
+
+    gaps: why the test has no evidence about its consumer.
+    notes: the other topics without a received record.
+    """
 
     gaps: list[str]
     notes: list[str]

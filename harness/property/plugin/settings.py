@@ -85,7 +85,9 @@ def _arguments_of(mark: pytest.Mark, test: str) -> Mapping[str, Any]:
 
 
 def refuse_other_markers(item: pytest.Item, users: Mapping[str, str]) -> None:
-    """Refuse a marker whose pipelines or bug would be ignored. users: by marker, what the test configures with it.
+    """Refuse a marker whose pipelines or bug would be ignored.
+
+    users: by marker, what the test configures with it.
 
     That of a class or a module may be meant for other tests, so it gets a warning. One without arguments loses nothing,
     and may be the project's own.

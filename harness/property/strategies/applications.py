@@ -26,7 +26,8 @@ def application_faults(
 ) -> st.SearchStrategy[list[Fault]]:
     """Generate 1 to `max_size` faults for `virtual_cluster.run`. They shrink to fewer, earlier and shorter ones.
 
-    kinds: of reset, pause, isolate, shutdown and kill. longest: no fault lasts longer.
+    kinds: of reset, pause, isolate, shutdown and kill.
+    longest: no fault lasts longer.
     hit_application: they also pause the coroutine, or end it and start it again from its beginning.
     Raises InputError.
     """

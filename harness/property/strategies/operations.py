@@ -76,7 +76,9 @@ def operations(
 ) -> ClientOperation:
     """Generate one operation of one client.
 
-    clients, brokers: their numbers. duration: the run's fault period, such as "4s". topics: the topics' names.
+    clients, brokers: their numbers.
+    duration: the run's fault period, such as "4s".
+    topics: the topics' names.
     functions: the functions to choose from. Repeat a name to make it more frequent.
     """
     steps = max(1, (read_duration(duration) - BEGIN_US) // _AT_US)

@@ -42,7 +42,8 @@ def shapes(
 def configurations(draw: st.DrawFn, brokers: int = SHAPE.brokers) -> dict[str, str]:
     """Generate a few broker properties for `RunSpec.properties`. The others keep the profile's values.
 
-    None of them allows Kafka to lose acknowledged records. brokers: the number of brokers in the cluster.
+    None of them allows Kafka to lose acknowledged records.
+    brokers: the number of brokers in the cluster.
     """
     chosen = draw(st.lists(st.sampled_from(sorted(_VALUES)), unique=True, max_size=3))
     properties = {name: draw(st.sampled_from(_VALUES[name])) for name in sorted(chosen)}
@@ -64,7 +65,8 @@ def specs(
     """Generate a complete spec for `fencepost.run`, with a small cluster of any shape and configuration.
 
     A spec whose faults would all be skipped is rejected, because its verdict would be `unknown`.
-    duration: the run's fault period. bugs: the known bugs to enable.
+    duration: the run's fault period.
+    bugs: the known bugs to enable.
     """
     shape = draw(shapes(mode))
     spec = RunSpec(

@@ -60,7 +60,10 @@ def pause() -> _Pause:
 
 @dataclass(slots=True)
 class _Task:
-    """A call and its progress. last_ran: the step of its last turn; 0 before it starts."""
+    """A call and its progress.
+
+    last_ran: the step of its last turn; 0 before it starts.
+    """
 
     call: Call
     turns: Iterator[int]

@@ -101,9 +101,11 @@ class Call(NamedTuple):
 class Recording:
     """The history that the clients recorded.
 
-    operations: sorted by invocation time. unit: the unit of their times, which start with the plan.
+    operations: sorted by invocation time.
+    unit: the unit of their times, which start with the plan.
     disturbed: whether at least one fault was injected.
-    refused, refused_faults: the calls that were refused. system: the name of the system's class.
+    refused, refused_faults: the calls that were refused.
+    system: the name of the system's class.
     unclear, refusal, fault_refusal: the reason of the last indeterminate call, refused call and refused fault.
     faults: whether each fault that the system declares was injected.
     no_overlap: the note for a plan that lets calls overlap, in case that none did; otherwise empty.
@@ -271,8 +273,10 @@ def _model(model: str | Model, initial: Any) -> Model:
 class CallOutcome(NamedTuple):
     """How a call ended.
 
-    known: False if it is indeterminate. kept: whether it belongs in the history.
-    why: the reason if it was refused or is indeterminate. reached: False if a fault cannot have been injected.
+    known: False if it is indeterminate.
+    kept: whether it belongs in the history.
+    why: the reason if it was refused or is indeterminate.
+    reached: False if a fault cannot have been injected.
     """
 
     known: bool

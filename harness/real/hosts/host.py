@@ -38,7 +38,8 @@ class ServerError(FencepostError):
 class Host:
     """The host of node `node_id`. Other hosts reach it at `address`.
 
-    folder: its disk, where the server keeps its files. log: the server's output, across all restarts.
+    folder: its disk, where the server keeps its files.
+    log: the server's output, across all restarts.
     """
 
     def __init__(self, endpoint: Endpoint | LoopbackEndpoint, work: Path) -> None:

@@ -22,8 +22,10 @@ def library() -> str | None:
 class PreloadFaults:
     """The current faults of one host. They outlast its process. 0 means no fault; call `apply` after a change.
 
-    clock_us: the offset of the wall clock. fsync_us: the extra time of each fsync.
-    stalls: the number of faults that block fsyncs. error: the errno with which every write fails.
+    clock_us: the offset of the wall clock.
+    fsync_us: the extra time of each fsync.
+    stalls: the number of faults that block fsyncs.
+    error: the errno with which every write fails.
     proxied_address: the host's own address, if it must reach other hosts through `network.proxies`.
     """
 

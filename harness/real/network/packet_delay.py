@@ -31,7 +31,10 @@ Link = tuple[int, int]
 
 
 class _HeldLink:
-    """The packets held on one link. new: the connections (both ports) that were opened since the hold began."""
+    """The packets held on one link.
+
+    new: the connections (both ports) that were opened since the hold began.
+    """
 
     def __init__(self) -> None:
         self.new: set[bytes] = set()
@@ -61,7 +64,10 @@ def why_not() -> str | None:
 
 
 class PacketDelayer:
-    """Forwards the packets of slow and held links. is_open: returns whether a link passes packets at this moment."""
+    """Forwards the packets of slow and held links.
+
+    is_open: returns whether a link passes packets at this moment.
+    """
 
     def __init__(self, network: Network, is_open: Callable[[Link], bool]) -> None:
         self._network = network

@@ -31,7 +31,10 @@ _POLL_INTERVAL_S, _LONG_S = 0.005, 1.0
 
 @dataclass(eq=False)
 class _Flow:
-    """One direction of a connection. sender: the socket from which the data is read."""
+    """One direction of a connection.
+
+    sender: the socket from which the data is read.
+    """
 
     link: Link
     sender: asyncio.StreamWriter

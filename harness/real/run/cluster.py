@@ -236,7 +236,10 @@ class RealCluster:
             self.observe("node-started", node_id, epochs={"incarnation": self._starts[node_id]})
 
     def restart_exited(self, outside: Sequence[int]) -> None:
-        """Start the servers that have exited, as a supervisor would. outside: those that must stay down."""
+        """Start the servers that have exited, as a supervisor would.
+
+        outside: those that must stay down.
+        """
         for node_id in self._starts:
             if node_id not in outside and not self.is_running(node_id) and self._restarts[node_id] < _RESTARTS:
                 self._restarts[node_id] += 1

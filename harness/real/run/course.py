@@ -32,8 +32,11 @@ from fencepost.nemesis.generators.selection import named_kinds
 class Target(Protocol):
     """The system under test.
 
-    name: the subcommand. mode: of the history. kinds_mode: the simulation mode whose kinds of fault apply.
-    nodes, place: descriptions of the cluster and of where it runs. setup: its options by name, to be stored.
+    name: the subcommand.
+    mode: of the history.
+    kinds_mode: the simulation mode whose kinds of fault apply.
+    nodes, place: descriptions of the cluster and of where it runs.
+    setup: its options by name, to be stored.
     recovery_us: the time within which all clients must be served after the faults.
     """
 
@@ -69,7 +72,10 @@ class Target(Protocol):
 
 
 class Request(NamedTuple):
-    """What the user asks of a run. faults: those of a schedule, or None to generate the kinds of `selection`."""
+    """What the user asks of a run.
+
+    faults: those of a schedule, or None to generate the kinds of `selection`.
+    """
 
     seed: int
     duration_us: int

@@ -86,9 +86,9 @@ def execute(
 ) -> None:
     """Run the faults and the clients on started servers. The history goes to the cluster's recorder.
 
-    recovery_us: the time within which all clients must be served after the faults. interrupted: ends the run early.
-    However the run ends, the nemesis and the clients are stopped and the cluster is restored. An exception of the
-    nemesis is raised again.
+    recovery_us: the time within which all clients must be served after the faults.
+    interrupted: ends the run early. However the run ends, the nemesis and the clients are stopped and the cluster is
+        restored. An exception of the nemesis is raised again.
     """
     clock = cluster.clock
     faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(spec.faults)]
@@ -182,7 +182,9 @@ def _poll_loop(cluster: RealCluster) -> None:
 
 
 def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: ProgressListener) -> RealRunResult:
-    """Check the run's history. header: the target's entries for the history's header.
+    """Check the run's history.
+
+    header: the target's entries for the history's header.
 
     The servers are killed first, so that the checkers have the whole machine.
     """

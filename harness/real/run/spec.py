@@ -11,8 +11,11 @@ VERSION = 1
 class RealRunSpec:
     """One run on real servers. It has the fields of `RunSpec` that the store and the reports use.
 
-    target: `zookeeper` or `kafka`. mode: as in the history's header. nodes: a description of the cluster.
-    duration_us: the length of the fault period. setup: the target's options that were given, by name.
+    target: `zookeeper` or `kafka`.
+    mode: as in the history's header.
+    nodes: a description of the cluster.
+    duration_us: the length of the fault period.
+    setup: the target's options that were given, by name.
     faults: as stored in `spec.json`.
     """
 

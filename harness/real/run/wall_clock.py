@@ -16,7 +16,8 @@ from fencepost.histories.vocabulary import MARKS
 class WallClock:
     """A monotonic clock that runs callbacks one at a time in its own thread, from `begin` on.
 
-    callbacks: how many have started. stopped: whether `stop` was called.
+    callbacks: how many have started.
+    stopped: whether `stop` was called.
     failure: the exception of the first callback that failed. No callback runs after it.
     """
 

@@ -29,7 +29,10 @@ _WORK = (("write", 30), ("compare-and-set", 20), ("read", 30), ("sync-read", 15)
 
 
 class ZooKeeperClients:
-    """All clients of a run. Implements `run.execution.Clients`. duration_us: the length of the fault period."""
+    """All clients of a run. Implements `run.execution.Clients`.
+
+    duration_us: the length of the fault period.
+    """
 
     def __init__(self, ensemble: Ensemble, seed: int, duration_us: int) -> None:
         self._ensemble = ensemble
@@ -84,8 +87,9 @@ def _registers(period: int) -> list[str]:
 
 
 class _Client:
-    """One client. ended: set when it has done its final reads, or must stop.
+    """One client.
 
+    ended: set when it has done its final reads, or must stop.
     failure: the exception that ended it, which is a bug in Fencepost.
     """
 

@@ -49,7 +49,10 @@ class _Threads(SequentialThreadingHandler):  # type: ignore[misc]
 
 
 class _Answer(NamedTuple):
-    """A successful response. stat: the znode's; None if the response has none, or the znode does not exist."""
+    """A successful response.
+
+    stat: the znode's; None if the response has none, or the znode does not exist.
+    """
 
     stat: ZnodeStat | None
 
@@ -69,7 +72,8 @@ class Process:
 class Session:
     """One session. Use it as a context manager.
 
-    id: ZooKeeper's session id, once connected. lost: set when the client learns that the session has expired.
+    id: ZooKeeper's session id, once connected.
+    lost: set when the client learns that the session has expired.
     """
 
     def __init__(self, servers: str, process: Process, recorder: Recorder) -> None:

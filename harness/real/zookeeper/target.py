@@ -34,7 +34,10 @@ _ROLES = {
 
 
 class ZooKeeperTarget:
-    """Implements `course.Target`. own: the settings of the user's zoo.cfg."""
+    """Implements `course.Target`.
+
+    own: the settings of the user's zoo.cfg.
+    """
 
     name = mode = "zookeeper"
     place = "on this machine"

@@ -23,7 +23,10 @@ class ZnodeChange(NamedTuple):
 
 
 def committed_changes(data_folders: Sequence[Path]) -> list[ZnodeChange]:
-    """Return the ensemble's committed changes in order. data_folders: the dataDir of each server."""
+    """Return the ensemble's committed changes in order.
+
+    data_folders: the dataDir of each server.
+    """
     holders: Counter[tuple[int, int, bytes]] = Counter()
     for folder in data_folders:
         holders.update({logged for file in folder.glob("version-2/log.*") for logged in _transactions(file)})

@@ -18,7 +18,10 @@ _COMMIT_US = 20_000
 
 
 def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Return the panels for a violation, the most important first. steps: as in `results.json`."""
+    """Return the panels for a violation, the most important first.
+
+    steps: as in `results.json`.
+    """
     moments = _moments(past, subject, steps)
     owners = [key for key in subject.keys if key not in subject.partitions]
     found = [panel(past, key, moments) for key in owners for panel in (group_panel, transaction_panel)]

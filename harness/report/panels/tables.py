@@ -21,7 +21,11 @@ T = TypeVar("T")
 
 
 class Moment(NamedTuple):
-    """A step or the violation. mark: its number, or "!". index: that of the last event up to it."""
+    """A step or the violation.
+
+    mark: its number, or "!".
+    index: that of the last event up to it.
+    """
 
     mark: str
     time_us: int

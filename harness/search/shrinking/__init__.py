@@ -27,7 +27,8 @@ def shrink_run(
 ) -> Shrunk:
     """Shrink a stored failing run and store the result. On Ctrl-C the result is the smallest run so far.
 
-    rule: the rule that must stay broken; None means the first that was broken. jobs: the number of processes.
+    rule: the rule that must stay broken; None means the first that was broken.
+    jobs: the number of processes.
     Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
     results = stored_results(run_directory)
@@ -71,7 +72,8 @@ def shrink_spec(
 ) -> Shrunk:
     """Shrink the complete spec of a failing run, as `shrink_run` does.
 
-    name: the run's name in the store. digest: the digest of its history, if it is stored.
+    name: the run's name in the store.
+    digest: the digest of its history, if it is stored.
     """
     interrupted, unstored = False, None
     with CandidateRunner(jobs) as runner:
@@ -111,9 +113,9 @@ def shrink_failures(
 ) -> dict[str, Shrunk]:
     """Shrink a campaign's first failure of each rule, and return the results by rule.
 
-    If the campaign found a sought rule, only that failure is shrunk. budget_seconds: the wall-clock limit for each.
-    Ctrl-C moves on to the next failure, and omits the current one if its shrinking has not started. A failure that
-    cannot be shrunk is omitted and noted in the campaign's `unstored`.
+    If the campaign found a sought rule, only that failure is shrunk.
+    budget_seconds: the wall-clock limit for each. Ctrl-C moves on to the next failure, and omits the current one if its
+        shrinking has not started. A failure that cannot be shrunk is omitted and noted in the campaign's `unstored`.
     """
     firsts = {rule: outcomes[0] for rule, outcomes in campaign.failures_by_rule().items()}
     hunted = campaign.found() if campaign.config.sought else []

@@ -56,7 +56,10 @@ def _without_singles(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list
 
 
 class _Guesses:
-    """Chooses the groups to remove. made: for each attempt, the positions and the probabilities before it."""
+    """Chooses the groups to remove.
+
+    made: for each attempt, the positions and the probabilities before it.
+    """
 
     def __init__(self, needed: list[float]) -> None:
         self._needed = needed

@@ -24,7 +24,10 @@ _LATER_US = 2_000_000
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A spec to run until it breaks the rule. until_us: the virtual time at which to give up; None means the end."""
+    """A spec to run until it breaks the rule.
+
+    until_us: the virtual time at which to give up; None means the end.
+    """
 
     spec: RunSpec
     rule: str
@@ -35,7 +38,9 @@ class Candidate:
 class Failure:
     """A run that broke the rule.
 
-    spec: the complete spec. end_us: when the run ended. detected_early: it was stopped at the violation.
+    spec: the complete spec.
+    end_us: when the run ended.
+    detected_early: it was stopped at the violation.
     injected: the time and the node of each fault that was injected, by its position in the schedule.
     """
 
@@ -92,7 +97,8 @@ def size_of(spec: RunSpec) -> Size:
 class Shrinker:
     """The state of the search.
 
-    best: the smallest failure so far. began, budget_seconds: the start and the limit in wall-clock time.
+    best: the smallest failure so far.
+    began, budget_seconds: the start and the limit in wall-clock time.
     runs: the number of runs so far.
     first_seed, seeds: each candidate is tried with `seeds` seeds from `first_seed` on; the best run's seed comes first.
     """
@@ -185,7 +191,8 @@ class Shrunk:
     """The result of shrinking.
 
     result: the smallest failing run, run to its end and stored.
-    finished: no pass made more progress. interrupted: Ctrl-C ended it. If neither is set, the time limit was reached.
+    finished: no pass made more progress.
+    interrupted: Ctrl-C ended it. If neither is set, the time limit was reached.
     unstored: why the result could not be stored, or None.
     """
 

@@ -22,7 +22,10 @@ MAX_RECORDS = 100_000
 
 
 class Field(NamedTuple):
-    """One field of an operation. examples: the values that the strategies generate, the simplest first."""
+    """One field of an operation.
+
+    examples: the values that the strategies generate, the simplest first.
+    """
 
     name: str
     type: ValueType
@@ -34,7 +37,8 @@ class Field(NamedTuple):
 class OperationKind:
     """What a client does for one value of `f`.
 
-    needs, may: its required and its optional fields. ignores: those that it accepts without effect.
+    needs, may: its required and its optional fields.
+    ignores: those that it accepts without effect.
     conflict: returns why fields that are allowed one by one contradict each other, or None.
     """
 

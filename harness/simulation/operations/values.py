@@ -20,7 +20,11 @@ class WrongValueError(Exception):
 
 
 class ValueType(NamedTuple):
-    """allowed: the allowed values in words. read: returns the stored form, or raises WrongValueError."""
+    """The values that a field of an operation may have.
+
+    allowed: the allowed values in words.
+    read: returns the stored form, or raises WrongValueError.
+    """
 
     allowed: str
     read: Callable[[Any], Any]

@@ -48,7 +48,8 @@ class Socket:
 class Connection(asyncio.Transport):
     """A connection to a broker. A write never has to wait.
 
-    accepted: gets whether the broker has accepted it. on_input: is called when `deliver` has something to do.
+    accepted: gets whether the broker has accepted it.
+    on_input: is called when `deliver` has something to do.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, broker: int, on_input: Callable[["Connection"], None]) -> None:

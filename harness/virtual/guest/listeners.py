@@ -23,7 +23,10 @@ _real_select = original(select.select)
 
 
 def install(on_other_wait: Callable[[], None]) -> None:
-    """Replace the calls of a server. on_other_wait: is called before a real wait that includes no server."""
+    """Replace the calls of a server.
+
+    on_other_wait: is called before a real wait that includes no server.
+    """
     _replace_sockets()
 
     def waiting(readers: Iterable[Any], writers: Iterable[Any], errors: Iterable[Any], timeout_s: Any = None) -> Any:

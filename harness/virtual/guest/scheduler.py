@@ -16,9 +16,11 @@ _READS_PER_STEP = 1_000
 
 
 class Runner:
-    """A thread. wake_us: when it is to go on; None if only another thread or the host can wake it.
+    """A thread.
 
-    is_idle: the host may wake it a little late. baton: the real lock on which it waits for its turn.
+    wake_us: when it is to go on; None if only another thread or the host can wake it.
+    is_idle: the host may wake it a little late.
+    baton: the real lock on which it waits for its turn.
     """
 
     def __init__(self) -> None:
@@ -30,10 +32,14 @@ class Runner:
 
 
 class Scheduler:
-    """now_us: the virtual time. random: decides all that the seed varies in this process.
+    """Keeps one application process in lockstep with the simulation.
 
-    handlers: what to do with each kind of message from the host. has_sent: the host has yet to act on a message.
-    on_resume: is called in each thread that has waited. on_wait: is called before the host lets others run.
+    now_us: the virtual time.
+    random: decides all that the seed varies in this process.
+    handlers: what to do with each kind of message from the host.
+    has_sent: the host has yet to act on a message.
+    on_resume: is called in each thread that has waited.
+    on_wait: is called before the host lets others run.
     """
 
     def __init__(self) -> None:

@@ -48,7 +48,10 @@ def install() -> bool:
 
 
 def attach(channel: int, stack: int, can_simulate_sqlite: bool) -> None:
-    """Join the run at the other end of the channel. stack: the file that gets the stack if SIGSYS ends the process."""
+    """Join the run at the other end of the channel.
+
+    stack: the file that gets the stack if SIGSYS ends the process.
+    """
     gc.freeze()
     try:
         fcntl.lockf(stack, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -49,7 +49,10 @@ class Outcome:
 
 
 def bring_back(objects: Inventory, pickles: Mapping[tuple[int, int], bytes]) -> Outcome:
-    """Change the test's objects. pickles: the last report of each process, by instance and start."""
+    """Change the test's objects.
+
+    pickles: the last report of each process, by instance and start.
+    """
     outcome, reports = Outcome(), list[Report]()
     for (instance, _), data in sorted(pickles.items()):
         if isinstance(report := _read(data, objects), Report):
@@ -76,7 +79,10 @@ def bring_back(objects: Inventory, pickles: Mapping[tuple[int, int], bytes]) -> 
 
 
 def _apply_all(objects: Inventory, reports: Sequence[Report], stale: dict[Known, str], outcome: Outcome) -> None:
-    """stale: the objects that miss a change, with the reason. It gets those whose changes cannot be combined."""
+    """Apply the changes of all forks to the test's objects.
+
+    stale: the objects that miss a change, with the reason. It gets those whose changes cannot be combined.
+    """
     changes: dict[tuple[int, int], list[Change]] = {}
     for report in reports:
         for key, change in report.changes.items():

@@ -44,7 +44,10 @@ def state_of(value: Any, objects: Inventory) -> object:
 
 
 def has_changed(value: Any, before: object, objects: Inventory) -> bool:
-    """Return whether the test's own object would differ from this one. before: its `state_of` at the start."""
+    """Return whether the test's own object would differ from this one.
+
+    before: its `state_of` at the start.
+    """
     if state_of(value, objects) == before:
         return False
     return not (issubclass(type(value), sqlite3.Connection) and _is_in_a_file(value))

@@ -37,7 +37,10 @@ class Replaced(NamedTuple):
 
 
 class Assigned(NamedTuple):
-    """The keys whose values are new or ABSENT. order: all keys, if old ones have moved."""
+    """The keys whose values are new or ABSENT.
+
+    order: all keys, if old ones have moved.
+    """
 
     entries: list[tuple[Any, Any]]
     order: list[Any] | None = None

@@ -89,7 +89,10 @@ def route_to(value: Any, objects: Inventory) -> tuple[Any, ...] | None:
 
 
 class _Exact(pickle.Pickler):
-    """Raises an exception for anything that it cannot send. copied: is pickled although it is known."""
+    """Raises an exception for anything that it cannot send.
+
+    copied: is pickled although it is known.
+    """
 
     def __init__(self, objects: Inventory, copied: Any = None) -> None:
         self._file, self._objects, self._copied = io.BytesIO(), objects, copied
@@ -112,7 +115,10 @@ class _Exact(pickle.Pickler):
 
 
 class _Lenient(_Exact):
-    """Sends an `Unavailable` for each value that it cannot send. lost: their ids."""
+    """Sends an `Unavailable` for each value that it cannot send.
+
+    lost: their ids.
+    """
 
     def __init__(self, objects: Inventory) -> None:
         super().__init__(objects)

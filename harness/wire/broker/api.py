@@ -28,7 +28,10 @@ _MODEL_NAMES = {"Heartbeat": "GroupHeartbeat", "OffsetForLeaderEpoch": "OffsetsF
 
 
 class Outcome(NamedTuple):
-    """How an operation ends. results: what the completion adds to the value of the invocation."""
+    """How an operation ends.
+
+    results: what the completion adds to the value of the invocation.
+    """
 
     type: str
     error: str | None = None
@@ -57,7 +60,8 @@ class Received(NamedTuple):
 class Change(NamedTuple):
     """A change that the handler asks of the model, recorded at the broker like the operation of a simulated client.
 
-    describe: gets the model's request, and may return None. kind: selects the errors that are definite.
+    describe: gets the model's request, and may return None.
+    kind: selects the errors that are definite.
     """
 
     f: str
@@ -75,9 +79,10 @@ def _always(request: Message, version: int, error: str) -> str:
 class Errors(NamedTuple):
     """The errors that Kafka can give a valid request because of a passing condition. Only these are generated.
 
-    before: those that leave nothing behind. after: those that it can give when the request has had its effect.
+    before: those that leave nothing behind.
+    after: those that it can give when the request has had its effect.
     as_sent: gets a request, its version and one of them. It returns the error that Kafka would send for that, or None
-    if this request cannot get it.
+        if this request cannot get it.
     """
 
     before: tuple[str, ...] = ()
@@ -93,7 +98,11 @@ _NO_ERRORS = Errors()
 
 @dataclass(frozen=True, slots=True)
 class Api:
-    """A request as `api` has declared it. title: Kafka's name, such as `ListOffsets`. name: kio's, `list_offsets`."""
+    """A request as `api` has declared it.
+
+    title: Kafka's name, such as `ListOffsets`.
+    name: kio's, `list_offsets`.
+    """
 
     key: int
     title: str
@@ -167,8 +176,10 @@ def api(
 ) -> Callable[[Handler], Handler]:
     """Declare the decorated function as the handler of a request. Raises ValueError if Kafka has no such request.
 
-    versions: the first and the last. records: what the request adds to the history.
-    needs_kraft: Kafka on ZooKeeper does not have the request. errors: those that generated faults may give it.
+    versions: the first and the last.
+    records: what the request adds to the history.
+    needs_kraft: Kafka on ZooKeeper does not have the request.
+    errors: those that generated faults may give it.
     offered_up_to: mode -> the last version of its release (`RELEASES`), if that is lower. Later ones are still served.
     """
     served = range(versions[0], versions[1] + 1)

@@ -9,7 +9,10 @@ _MOST_LINES = 5
 
 
 class Denials:
-    """An observer of the gateway. lines: the first different refusals, in words for the user."""
+    """An observer of the gateway.
+
+    lines: the first different refusals, in words for the user.
+    """
 
     def __init__(self) -> None:
         self.lines: dict[str, None] = {}

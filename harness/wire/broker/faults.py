@@ -14,7 +14,10 @@ _PAUSE_CHECK_US = 100_000
 
 
 class ProtocolFaults:
-    """max_idle_us: connections.max.idle.ms; negative for no limit."""
+    """The active faults that hit real clients' requests and connections.
+
+    max_idle_us: connections.max.idle.ms; negative for no limit.
+    """
 
     def __init__(self, cluster: SimulatedCluster, max_idle_us: int) -> None:
         self._cluster = cluster

@@ -38,7 +38,10 @@ def admit(call: Call) -> None:
 
 
 def refuse(call: Call, why: str, **response: object) -> None:
-    """End a login and its connection, after this response if there is one. why: for the user."""
+    """End a login and its connection, after this response if there is one.
+
+    why: for the user.
+    """
     call.context.refuse_client(why)
     call.frame.session.is_closed = True
     if response:

@@ -16,7 +16,10 @@ OF_LEADER = (errors.NOT_LEADER_OR_FOLLOWER, errors.KAFKA_STORAGE_ERROR, errors.U
 
 
 class Named(NamedTuple):
-    """A partition in a request. is_unknown_id: the request identifies its topic by a UUID that this broker lacks."""
+    """A partition in a request.
+
+    is_unknown_id: the request identifies its topic by a UUID that this broker lacks.
+    """
 
     topic: str
     number: int

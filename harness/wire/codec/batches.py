@@ -56,7 +56,10 @@ class BatchHeader(NamedTuple):
 
 
 class ClientRecord(NamedTuple):
-    """A record as its producer sent it. offset_delta: its position in the batch."""
+    """A record as its producer sent it.
+
+    offset_delta: its position in the batch.
+    """
 
     offset_delta: int
     timestamp_ms: int
@@ -104,8 +107,9 @@ def encoded(header: BatchHeader, records: Sequence[ClientRecord]) -> bytes:
 
 
 def read_records(batch: bytes, max_bytes: int) -> list[ClientRecord]:
-    """Return the records of a batch. max_bytes: the limit of their size after decompression.
+    """Return the records of a batch.
 
+    max_bytes: the limit of their size after decompression.
     Raises InvalidRecordsError, and the errors of `decompress`.
     """
     header = read_header(batch)

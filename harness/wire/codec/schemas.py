@@ -74,7 +74,11 @@ def require_kio() -> None:
 
 @cache
 def schema(api: str, version: int, direction: str) -> Schema:
-    """Return the schema of a message. api: kio's name, such as `list_offsets`. direction: `REQUEST` or `RESPONSE`."""
+    """Return the schema of a message.
+
+    api: kio's name, such as `list_offsets`.
+    direction: `REQUEST` or `RESPONSE`.
+    """
     module = _kio(f"{api}.v{version}.{direction}")
     message = next(
         one

@@ -80,7 +80,8 @@ _WITHOUT_IDS = {"kraft": 9, "zk": 9}
 class Commit:
     """The offsets of an OffsetCommit or a TxnOffsetCommit.
 
-    results: the error of each partition so far. offsets, metadata: those of the others, for the coordinator.
+    results: the error of each partition so far.
+    offsets, metadata: those of the others, for the coordinator.
     """
 
     def __init__(self, call: Call) -> None:

@@ -44,7 +44,10 @@ _ZSTD_VERSION, _LEADER_VERSION, _ABORTABLE_VERSION, _TRANSACTION_2_VERSION = 7, 
 
 
 class _RefusedError(Exception):
-    """A batch is invalid. records: the positions of the records that cause this."""
+    """A batch is invalid.
+
+    records: the positions of the records that cause this.
+    """
 
     def __init__(self, error: str, message: str | None = None, records: tuple[int, ...] = ()) -> None:
         self.refusal = Refusal(error, message, records)

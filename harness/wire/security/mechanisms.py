@@ -28,7 +28,8 @@ class Outcome(NamedTuple):
     """What one message of a client has shown. It holds no secret.
 
     user: the name, if the cluster has such a user. An unknown one could be a password in the wrong field.
-    has_failed: the login is refused. message: Kafka's words for that, unless they are the general ones.
+    has_failed: the login is refused.
+    message: Kafka's words for that, unless they are the general ones.
     is_complete: the client has proved that it is `user`.
     """
 
@@ -67,7 +68,10 @@ def plain_outcome(token: bytes, passwords: Mapping[str, str]) -> Outcome:
 
 
 class ScramLogin:
-    """One exchange of SCRAM. credential_of: gets a user and the mechanism."""
+    """One exchange of SCRAM.
+
+    credential_of: gets a user and the mechanism.
+    """
 
     def __init__(self, mechanism: str, credential_of: Callable[[str, str], ScramCredential | None]) -> None:
         self._mechanism, self._credential_of = mechanism, credential_of

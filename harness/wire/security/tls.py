@@ -34,7 +34,8 @@ class Authority:
     """A new authority, and its files in a private temporary folder until `close`. Its own key is never written.
 
     hosts: the names and addresses that the brokers' certificate is for, beside those of loopback.
-    ca_file: its certificate in PEM. trust_store: the same in PKCS12, without a password.
+    ca_file: its certificate in PEM.
+    trust_store: the same in PKCS12, without a password.
     client_file: a key and its certificate in PEM, if clients must show one.
     Raises InputError.
     """
@@ -134,8 +135,9 @@ def _general_name(host: str) -> "x509.GeneralName":
 
 
 class TlsConnection:
-    """The server's end of one connection. has_certificate: the client has shown one of the authority.
+    """The server's end of one connection.
 
+    has_certificate: the client has shown one of the authority.
     problem: why it cannot go on, in words for the user; "" if the client has ended it; None while it works.
     """
 
@@ -182,7 +184,10 @@ class TlsConnection:
 
 
 def _explained(reason: str) -> str:
-    """reason: OpenSSL's name of the error."""
+    """Say in the user's terms why a TLS handshake has failed.
+
+    reason: OpenSSL's name of the error.
+    """
     words = reason.lower().replace("_", " ")
     if reason in ("PEER_DID_NOT_RETURN_A_CERTIFICATE", "CERTIFICATE_VERIFY_FAILED"):
         return "the client has no certificate of this run; give it FENCEPOST_CLIENT_CERT_FILE, or remove --client-certs"

@@ -40,7 +40,10 @@ _MAX_HELD_BYTES = 524_288
 
 
 class Stored(NamedTuple):
-    """What the cluster knows of a SCRAM credential. serial: the number under which the vault has the rest."""
+    """What the cluster knows of a SCRAM credential.
+
+    serial: the number under which the vault has the rest.
+    """
 
     iterations: int
     serial: int
@@ -56,7 +59,8 @@ def read_outcome(token: bytes) -> tuple[Outcome, bool]:
 class _Stream:
     """The bytes of one connection.
 
-    held: the start of a frame that cannot be judged yet. passing: how many bytes of a harmless frame are yet to come.
+    held: the start of a frame that cannot be judged yet.
+    passing: how many bytes of a harmless frame are yet to come.
     is_bare: after SaslHandshake version 0, frames are tokens until the login has ended.
     answer: the server's token for the last one of the client.
     """
@@ -74,7 +78,8 @@ class _Stream:
 class Vault:
     """The secrets of one run. In a replay it has none, and is not asked.
 
-    passwords: by user. credentials: (user, mechanism) -> the cluster's current credential.
+    passwords: by user.
+    credentials: (user, mechanism) -> the cluster's current credential.
     versions: those that are supported of each request, by its key.
     """
 

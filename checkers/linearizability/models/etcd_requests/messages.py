@@ -106,7 +106,10 @@ class StepResult(NamedTuple):
 
 
 class TxnResult(NamedTuple):
-    """failure: a condition was false."""
+    """What etcd has answered to a transaction.
+
+    failure: a condition was false.
+    """
 
     failure: bool
     results: tuple[StepResult, ...]

@@ -49,9 +49,11 @@ _BACKOFF_S = 0.1
 
 
 class Application:
-    """One client. index: its number and first process id. Each retirement adds `clients` to the process id.
+    """One client.
 
-    stopping: once it is set, no further operation begins. prefix: of the topics that may be recorded.
+    index: its number and first process id. Each retirement adds `clients` to the process id.
+    stopping: once it is set, no further operation begins.
+    prefix: of the topics that may be recorded.
     node: the client's node id, if its consumer is to be librdkafka's. Transactions need that.
     """
 

@@ -41,7 +41,11 @@ _LEAST_TIMEOUT_MS = 1_000
 
 @dataclass(frozen=True, slots=True)
 class ClientChoice:
-    """has_transactions: `--workload transactions`. consumer: the consumers' properties, by Kafka's names."""
+    """The settings that decide which client library drives a real cluster.
+
+    has_transactions: `--workload transactions`.
+    consumer: the consumers' properties, by Kafka's names.
+    """
 
     has_transactions: bool = False
     consumer: Mapping[str, str] = field(default_factory=dict)

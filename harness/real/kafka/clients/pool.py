@@ -41,8 +41,10 @@ StartThread = Callable[..., threading.Thread]
 class WorkloadPlan:
     """What the clients of a run do.
 
-    spec: gives the seed and the faults. per_second: the rate of the extra load, of all clients together.
-    prefix: of the names of topics and groups. as_configured: producers use the user's settings.
+    spec: gives the seed and the faults.
+    per_second: the rate of the extra load, of all clients together.
+    prefix: of the names of topics and groups.
+    as_configured: producers use the user's settings.
     """
 
     spec: RealRunSpec

@@ -7,7 +7,10 @@ from fencepost.histories.event import INFO
 
 
 class Process:
-    """Records one client's operations. first: its first process id. Each `info` adds `clients` to the id."""
+    """Records one client's operations.
+
+    first: its first process id. Each `info` adds `clients` to the id.
+    """
 
     def __init__(self, first: int, clients: int, clock: WallClock, recorder: WallRecorder) -> None:
         self.first = self._id = first

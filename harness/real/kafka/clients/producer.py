@@ -16,7 +16,10 @@ _LAST_WAIT_S = 5.0
 
 
 class ProducerOperations:
-    """Runs the operation `produce`: {topic, partition, acks, idempotent}. stopping: set when the run ends."""
+    """Runs the operation `produce`: {topic, partition, acks, idempotent}.
+
+    stopping: set when the run ends.
+    """
 
     def __init__(self, connector: Connector, stopping: threading.Event) -> None:
         self._connector = connector

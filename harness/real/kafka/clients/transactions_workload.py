@@ -46,7 +46,9 @@ _OPERATIONS_PER_TRANSACTION, _LEAST_RATE = 5, 10
 class TransactionsWorkload:
     """Generates the operations of all clients.
 
-    per_second: `--rate`. max_poll_us: max.poll.interval.ms. isolation_level: of the consumers outside the pipeline.
+    per_second: `--rate`.
+    max_poll_us: max.poll.interval.ms.
+    isolation_level: of the consumers outside the pipeline.
     id_prefix: of the transactional ids.
     """
 

@@ -23,7 +23,10 @@ class LoginRefused(InputError):
 
 
 class _Failure(NamedTuple):
-    """Why an address cannot be used. is_final: retrying is pointless."""
+    """Why an address cannot be used.
+
+    is_final: retrying is pointless.
+    """
 
     error: InputError
     is_final: bool

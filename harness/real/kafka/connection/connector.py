@@ -20,10 +20,13 @@ READ_UNCOMMITTED = "read_uncommitted"
 
 
 class Connector:
-    """bootstrap: HOST:PORT of each bootstrap server. security: from `security.security_arguments`.
+    """Opens connections to a real cluster.
 
-    clients, producers: timeouts and similar settings. own, consumer: the user's producer and consumer properties, by
-    Kafka's names. The clients of librdkafka are created from the same attributes.
+    bootstrap: HOST:PORT of each bootstrap server.
+    security: from `security.security_arguments`.
+    clients, producers: timeouts and similar settings.
+    own, consumer: the user's producer and consumer properties, by Kafka's names. The clients of librdkafka are created
+        from the same attributes.
     """
 
     def __init__(

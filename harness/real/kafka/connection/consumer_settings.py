@@ -56,7 +56,10 @@ def uses_consumer_protocol(own: Mapping[str, str]) -> bool:
 
 
 def librdkafka_consumer_settings(own: Mapping[str, str], config: ClientConfig) -> dict[str, Any]:
-    """Return librdkafka's settings of the group and its timeouts. config: the run's, which includes `own`."""
+    """Return librdkafka's settings of the group and its timeouts.
+
+    config: the run's, which includes `own`.
+    """
     settings: dict[str, Any] = {
         "max.poll.interval.ms": config.max_poll_interval_us // 1_000,
         "fetch.wait.max.ms": config.fetch_max_wait_us // 1_000,

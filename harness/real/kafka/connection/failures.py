@@ -30,7 +30,8 @@ FAILURES = (KafkaError, OSError, RuntimeError, ValueError)
 class RequestFailed(Exception):
     """A request failed, or its outcome is indeterminate.
 
-    error: Kafka's name of the error. in_doubt: an earlier attempt may have taken effect.
+    error: Kafka's name of the error.
+    in_doubt: an earlier attempt may have taken effect.
     never_sent: no attempt was made.
     """
 

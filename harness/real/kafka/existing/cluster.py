@@ -66,7 +66,11 @@ _STATE_BEFORE = {"start": "down", "resume": "paused"}
 
 
 class ClusterInfo(NamedTuple):
-    """What was found at the address. mode: `kraft`, `zk` or `OTHER_MODE`. settings: a new topic's, if known."""
+    """What was found at the address.
+
+    mode: `kraft`, `zk` or `OTHER_MODE`.
+    settings: a new topic's, if known.
+    """
 
     mode: str
     brokers: tuple[int, ...]
@@ -216,8 +220,10 @@ class ExistingCluster(ObservedCluster):
 class ExistingTarget:
     """Implements `course.Target`. Raises InputError, in one line, if the cluster cannot be used.
 
-    bootstrap: HOST:PORT of each server. security: from `connection.security`.
-    producer: the user's settings, by Kafka's names. per_second: the rate of the extra load.
+    bootstrap: HOST:PORT of each server.
+    security: from `connection.security`.
+    producer: the user's settings, by Kafka's names.
+    per_second: the rate of the extra load.
     """
 
     name = "kafka"

@@ -23,7 +23,10 @@ _SHOWN_CHARACTERS = 500
 
 
 class CommandFailed(InputError):
-    """A user's command failed. summary: the message without the command's output; it is safe to store."""
+    """A user's command failed.
+
+    summary: the message without the command's output; it is safe to store.
+    """
 
     def __init__(self, summary: str, output: str = "") -> None:
         super().__init__(f"{summary}: {output}" if output else summary)
@@ -31,7 +34,10 @@ class CommandFailed(InputError):
 
 
 class Commands:
-    """given: name (kill, stop, start, pause, resume) -> command. Raises InputError if an undo command is missing."""
+    """The user's commands that control the brokers of an existing cluster.
+
+    given: name (kill, stop, start, pause, resume) -> command. Raises InputError if an undo command is missing.
+    """
 
     def __init__(self, given: Mapping[str, str]) -> None:
         for name, undo in COMMANDS_OF.values():

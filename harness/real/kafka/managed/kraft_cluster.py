@@ -83,7 +83,10 @@ def settings_for(shape: Shape, own: Mapping[str, str]) -> dict[str, str]:
 
 
 class KafkaCluster(ObservedCluster):
-    """Controllers 101, 102, ... and brokers 1, 2, ..., or nodes that are both. settings: what all nodes share."""
+    """Controllers 101, 102, ... and brokers 1, 2, ..., or nodes that are both.
+
+    settings: what all nodes share.
+    """
 
     UNSUPPORTED: ClassVar[dict[str, str]] = {
         **RealCluster.UNSUPPORTED,

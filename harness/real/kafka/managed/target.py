@@ -40,7 +40,10 @@ CLIENTS = {
 
 
 class KafkaTarget:
-    """Implements `course.Target`. own, producer: the user's server and producer settings, by Kafka's names."""
+    """Implements `course.Target`.
+
+    own, producer: the user's server and producer settings, by Kafka's names.
+    """
 
     name = "kafka"
     place = "on this machine"

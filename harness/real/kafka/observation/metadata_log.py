@@ -29,8 +29,9 @@ _FIELDS = {
 
 
 class MetadataLog:
-    """Reads `__cluster_metadata` incrementally. jars: the release's folder, which has the records' schemas.
+    """Reads `__cluster_metadata` incrementally.
 
+    jars: the release's folder, which has the records' schemas.
     next_offset: all committed records before it have been read.
     """
 

@@ -34,7 +34,8 @@ class Observer:
     """Polls the metadata of some topics on each call of `poll_state`. Not thread-safe.
 
     voters: the address and port of each controller's plain listener, if they are known.
-    controller: the last one reported, or None. leaders, replicas: by partition, in the newest known epoch.
+    controller: the last one reported, or None.
+    leaders, replicas: by partition, in the newest known epoch.
     answered, missed: by broker, how often it answered, and how often it did not or was not listed.
     """
 

@@ -55,7 +55,11 @@ SCENARIOS: Mapping[str, Scenario] = {
 
 
 class ScenarioTarget(KafkaTarget):
-    """Implements `course.Target`. name: of one of `SCENARIOS`. Raises InputError if the release is too old."""
+    """Implements `course.Target`.
+
+    name: of one of `SCENARIOS`.
+    Raises InputError if the release is too old.
+    """
 
     def __init__(self, name: str, is_control: bool, class_path: str, setup: dict[str, Any]) -> None:
         self._scenario, self._is_control = SCENARIOS[name], is_control

@@ -29,7 +29,9 @@ class Member:
     As in Java, callbacks run inside a poll, and auto-commit covers what earlier polls have returned. The library does
     not tell the generation.
 
-    node: the client's id. consumer: the library's consumer, or None. name: of that consumer, unique in the run.
+    node: the client's id.
+    consumer: the library's consumer, or None.
+    name: of that consumer, unique in the run.
     assignment: its partitions, according to its callbacks.
     """
 

@@ -151,7 +151,8 @@ class Transaction:
 class Transactions:
     """One application's transactional producer, and the consumer that belongs to it.
 
-    producer: the library's, or None. name: of that producer, unique in the run.
+    producer: the library's, or None.
+    name: of that producer, unique in the run.
     timeout_s: how long the application waits for each call.
     """
 
