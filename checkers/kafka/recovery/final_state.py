@@ -47,7 +47,8 @@ class Broker(NamedTuple):
     broker_epoch: int
     metadata: Image | None = None
     cache: Cache | None = None
-    logs: Sequence[str] = ()
+    #: None in the histories of the first release.
+    logs: Sequence[str] | None = None
 
 
 class Server(NamedTuple):

@@ -310,7 +310,7 @@ class Liveness(RecoveryChecker):
             image = state.broker.metadata if state.broker else None
             if not state.broker or not image or not self._images or image.offset < self._images[-1].end_offset:
                 continue
-            for name in state.broker.logs:
+            for name in state.broker.logs or ():
                 partition = self.state.metadata.partitions.get(name)
                 if partition is None or node not in partition.replicas:
                     what = f"broker {node} still has a log of {key_of(name)}, although it is no longer a replica"

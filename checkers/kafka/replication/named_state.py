@@ -136,7 +136,7 @@ class NamedState(BaseChecker):
         events = timeline.earlier(NOW, ev.LogOpened, ev.ReplicaStopped, node=node, key=key_of(name))
         last = next((one for one in events if identity(one.key, one.topic_id) == name), None)
         is_open = isinstance(last, ev.LogOpened) and timeline.following(last, ev.NodeStopped) is None
-        return is_open and (broker.cache is not None or name in broker.logs)
+        return is_open and (broker.cache is not None or broker.logs is None or name in broker.logs)
 
     def _missing_role(self, name: str, state: PartitionMetadata, node: int) -> str | None:
         if node != state.leader:
