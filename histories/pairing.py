@@ -22,6 +22,7 @@ The formats of isolation checkers order only the transactions of one session. If
 therefore overlap, and those of one process are ordered by their invocations.
 """
 
+import re
 from collections.abc import Iterable, Sequence
 from operator import attrgetter
 from typing import Any, NamedTuple
@@ -30,6 +31,7 @@ from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.logical_time import PLAIN_CLOCK, Clock, moments_of
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp, SessionOp
+from fencepost.histories.notation import literal
 
 __all__ = ["FAIL", "INFO", "OK", "Call", "Clock", "pair"]
 
@@ -144,7 +146,7 @@ def _matched(
             completions[opened] = place
         else:
             raise HistoryError(
-                f"{name} line {op.line}: type {type_!r} must be one of {', '.join((INVOKE, *COMPLETIONS))}"
+                f"{name} line {op.line}: type {literal(type_)} must be one of {', '.join((INVOKE, *COMPLETIONS))}"
             )
         lines.append(op)
         positions.append(position)
@@ -188,14 +190,19 @@ def _open_unnamed(name: str, lines: Sequence[HistoryOp], unnamed: list[int], op:
 
 def _check_completion(name: str, invocation: HistoryOp, completion: HistoryOp) -> None:
     if completion.f != invocation.f:
+        completed, invoked = completion.f, invocation.f
+        if not all(re.fullmatch(r"[!-~]+", str(one)) for one in (completed, invoked)):
+            # Errors are printed with single spaces, so only an escape shows a second one.
+            completed, invoked = (re.sub(r"(?<= ) ", r"\\x20", repr(one)) for one in (completed, invoked))
         raise HistoryError(
-            f"{name} line {completion.line}: {completion.type} of {completion.f} by process {completion.process}, "
-            f"whose open operation is the {invocation.f} of line {invocation.line}"
+            f"{name} line {completion.line}: {completion.type} of {completed} by process {completion.process}, "
+            f"whose open operation is the {invoked} of line {invocation.line}"
         )
     if completion.key != invocation.key and completion.key is not None and invocation.key is not None:
         raise HistoryError(
-            f"{name} line {completion.line}: {completion.f} completes on the key {completion.key!r:.40}, but was "
-            f"invoked on {invocation.key!r:.40} (line {invocation.line}); a completion must have the key of its "
+            f"{name} line {completion.line}: {completion.f} completes on the key "
+            f"{literal(completion.key):.40}, but was "
+            f"invoked on {literal(invocation.key):.40} (line {invocation.line}); a completion must have the key of its "
             "invocation"
         )
     if invocation.time is not None and completion.time is not None and completion.time < invocation.time:

@@ -14,6 +14,7 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
 from fencepost.histories.suggestions import function_advice
 
@@ -117,4 +118,4 @@ def _normalized(spelling: str) -> str:
 
 def wrong_shape(call: Call, expected: str, value: Any) -> HistoryError:
     """Return the error for a value of the wrong shape. `expected` follows "should", as in "give a list"."""
-    return LineError(f"line {call.line}: {call.f} should {expected}, but its value is {value!r:.60}")
+    return LineError(f"line {call.line}: {call.f} should {expected}, but its value is {literal(value):.60}")

@@ -19,6 +19,8 @@ from fencepost.histories.suggestions import did_you_mean
 
 #: How many anomalies of one kind `words` shows. The JSON has all of them.
 SHOWN_PER_KIND = 5
+#: The end of the explanation of a cycle.
+CONTRADICTION = ": a contradiction."
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,9 +103,10 @@ class AnomalyReport:
             lines += [anomaly.words() for anomaly in cases[:SHOWN_PER_KIND]]
             if len(cases) > SHOWN_PER_KIND:
                 lines.append(f"{kind}: {len(cases) - SHOWN_PER_KIND} more")
-        if self.weakest_impossible:
-            lines.append(f"so this is not {' and not '.join(self.weakest_impossible)}")
-        return "\n".join([*lines, *map(printable, self.notes)]) or "no anomaly"
+        return "\n".join([*lines, *self._conclusion(), *map(printable, self.notes)]) or "no anomaly"
+
+    def _conclusion(self) -> list[str]:
+        return [f"so this is not {' and not '.join(self.weakest_impossible)}"] if self.weakest_impossible else []
 
     def to_json(self) -> dict[str, Any]:
         """Return the report as plain data."""

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.linearizability.operation import Operation
+from fencepost.histories.notation import literal
 
 #: The text lists at most this many operations of a linearization, and this many attempts. The data has all of them.
 _MAX_PRINTED = 5
@@ -110,7 +111,7 @@ def count_operations(operations: int) -> str:
 
 def part_prefix(part: Hashable) -> str:
     """Return the prefix of a line about this part."""
-    return "" if part is None else f"key {part!r}: "
+    return "" if part is None else f"key {literal(part)}: "
 
 
 def _describe(operation: Operation) -> str:
@@ -120,7 +121,7 @@ def _describe(operation: Operation) -> str:
 
 
 def _frontier_lines(frontier: Frontier) -> list[str]:
-    lines = [f"  in state {frontier.state!r}: {frontier.reason}"]
+    lines = [f"  in state {literal(frontier.state)}: {frontier.reason}"]
     for words, operations in (
         ("pending, and already took effect", frontier.taken),
         ("crashed and took effect", frontier.crashed_used),

@@ -23,6 +23,8 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, overload
 
+from fencepost.histories.notation import literal
+
 
 class Operation(NamedTuple):
     """One operation on the object.
@@ -49,8 +51,8 @@ class Operation(NamedTuple):
 
     def words(self) -> str:
         """Return a text such as `write(3)` or `read() -> 5`."""
-        argument = "" if self.argument is None else repr(self.argument)
-        return f"{self.f}({argument})" + ("" if self.result is None else f" -> {self.result!r}")
+        argument = "" if self.argument is None else literal(self.argument)
+        return f"{self.f}({argument})" + ("" if self.result is None else f" -> {literal(self.result)}")
 
 
 class Recorded(list[Operation]):

@@ -54,7 +54,7 @@ _LINES_PER_CHECK = 1_000
 _FRACTIONAL_STALENESS = re.compile(r"\s*staleness\s*=\s*([0-9]{0,20}\.[0-9]{1,20})\s*")
 _NO_TIMES = (
     "this format has no times, so real-time order was not checked; choose a level without it, such as "
-    "--option consistency_models=strong-session-serializable"
+    "--level strong-session-serializable"
 )
 _ONLY_NEGATIVE_ANSWERS = (
     'the violation rests on negative answers, such as nil or "not found"; if the client also records these when it has '

@@ -11,6 +11,7 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.checkers.linearizability.check import Engine
 from fencepost.harness.checking.check import CheckRequest, run_check
+from fencepost.harness.checking.models import level_option
 from fencepost.harness.runtime import budget
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.escaping import printable
@@ -49,6 +50,7 @@ def check_history(
     model: str,
     *,
     format: str | None = None,  # noqa: A002
+    level: str | Iterable[str] = (),
     per_key: bool | None = None,
     initial: Any = None,
     only: Iterable[str] = (),
@@ -64,15 +66,17 @@ def check_history(
     """Read a history in any format, and check it against a model that `fencepost check --models` lists.
 
     path: a file (may be gzipped), a run directory, or "-" for standard input.
-    format, per_key, initial, only, engine, explain: like the command's options; `per_key=False` is `--whole`.
+    format, level, per_key, initial, only, engine, explain: like the command's options; `per_key=False` is `--whole`.
     fields, functions: like `--field` and `--function`, such as {"Payload": "value"}.
-    options: like `--option`, such as ["consistency_models=serializable"] or {"linearizable_keys": False}.
+    options: like `--option`, such as ["exact=no"] or {"linearizable_keys": False}.
     timeout_s, memory_bytes: if one is exceeded, the verdict is `unknown`. None means no limit.
     watch: receives progress reports.
     Raises InputError if the arguments or the history cannot be used.
     """
     if isinstance(options, Mapping):
         options = [f"{name}={_option_text(value)}" for name, value in options.items() if value is not None]
+    if levels := _texts(level):
+        options = [*_texts(options), level_option(model, levels)]
     request = CheckRequest(
         path,
         model,

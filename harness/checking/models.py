@@ -1,6 +1,6 @@
 """Finds a model by its name, and says what it needs from a history."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES, OTHER_NAMES
@@ -81,7 +81,7 @@ def model_name(name: str) -> str:
     if level := _level(name):
         raise InputError(
             f"--model {name}: this is an isolation level; use --model rw-register (or list-append) "
-            f"--option consistency_models={level}" + (f"; {alias}" if alias else "")
+            f"--level {level}" + (f"; {alias}" if alias else "")
         )
     if alias:
         raise InputError(f"--model {name}: there is no such model; {alias}; `fencepost check --models` lists them all")
@@ -90,6 +90,29 @@ def model_name(name: str) -> str:
         f"--model {name}: there is no such model; "
         f"{did_you_mean(name, names, listed_by='fencepost check --models', other_words=MODEL_SYNONYMS)}"
     )
+
+
+def level_option(model: str, names: Iterable[str]) -> str:
+    """Return the option of this model that `--level` stands for. Raises InputError."""
+    model, levels = model_name(model), []
+    if model in MODELS or "consistency_models" not in anomaly_models()[model].options:
+        raise InputError(
+            f"--level: {model} has no isolation levels; remove --level, or use --model rw-register or list-append"
+        )
+    for name in ",".join(names).split(","):
+        if (level := _level(name.strip())) is None:
+            other_words = {"linearizable": ("strict-serializable",), "sequential": ("strong-session-serializable",)}
+            advice = did_you_mean(name, isolation_levels(), other_words=other_words)
+            raise InputError(f"--level {name}: there is no such isolation level; {advice}")
+        levels.append(level)
+    return f"consistency_models={','.join(levels)}"
+
+
+def isolation_levels() -> list[str]:
+    """Return the values of `--level`."""
+    from fencepost.checkers.anomalies.transactions import consistency
+
+    return [level for level in consistency.models() if level not in consistency.SINGLE_OBJECT]
 
 
 def _level(name: str) -> str | None:

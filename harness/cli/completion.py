@@ -54,6 +54,13 @@ def contract_options(context: click.Context) -> Iterable[str]:
     return [f"{option}=" for option in options]
 
 
+def levels(context: click.Context) -> Iterable[str]:
+    """Return the isolation levels."""
+    from fencepost.harness.checking.models import isolation_levels
+
+    return isolation_levels()
+
+
 def formats(context: click.Context) -> Iterable[str]:
     """Return the history formats."""
     from fencepost.histories.formats import FORMATS

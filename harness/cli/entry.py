@@ -49,6 +49,8 @@ GOALS = (
     _Goal("Check a history", ("check", "convert"), ("check history.edn --model cas-register --initial 0",)),
     _Goal("Understand a failure", ("report", "debug", "replay", "shrink", "serve"), ("debug store/kraft-7",)),
 )
+#: What other checkers call `--level`.
+_LIKE_LEVEL = ("--consistency", "--isolation")
 #: The commands that have no module of their own name.
 _HOMES = {
     "exec": "application:exec_command",
@@ -146,7 +148,11 @@ def _exit_code() -> int:
         return stop.exit_code
     except click.UsageError as error:
         path = error.ctx.command_path if error.ctx is not None else "fencepost"
-        _say(f"{error.format_message().rstrip('.')}{example_for(error, cli)} (see `{runnable(f'{path} --help')}`)")
+        message = error.format_message().rstrip(".")
+        is_of_check = error.ctx is not None and error.ctx.info_name == "check"
+        if is_of_check and isinstance(error, click.NoSuchOption) and error.option_name.startswith(_LIKE_LEVEL):
+            message = f"{error.option_name}: there is no such option; name the isolation level with --level"
+        _say(f"{message}{example_for(error, cli)} (see `{runnable(f'{path} --help')}`)")
         return EXIT_BAD_ARGUMENTS
     except click.ClickException as error:
         _say(error.format_message())

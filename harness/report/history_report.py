@@ -16,6 +16,7 @@ from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.writing import MAX_BYTES, write_page
 from fencepost.histories.event import INVOKE
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call, pair
 from fencepost.histories.plurals import count
 
@@ -168,7 +169,7 @@ def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
         orders = [
             table.order(
                 map(table.of, [*line[: one["linearization"]["shared"]], *one["linearization"]["then"]]),
-                f"{one['reason']} (state {one['state']!r})",
+                f"{one['reason']} (state {literal(one['state'])})",
                 False,
             )
             for one in violation["frontier"][:_ORDERS]

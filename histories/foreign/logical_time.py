@@ -27,6 +27,8 @@ class Clock(NamedTuple):
 
 
 PLAIN_CLOCK = Clock()
+#: The note of a history whose times were used up to sort it.
+SORTED_COMPLETIONS = "the completions are ordered by their times, and messages give positions in that order"
 
 
 def moments_of(lines: Sequence[HistoryOp], whole: bool, notes: list[str]) -> tuple[list[int] | None, Clock]:
@@ -37,7 +39,7 @@ def moments_of(lines: Sequence[HistoryOp], whole: bool, notes: list[str]) -> tup
     times = [line.time for line in lines if line.time is not None]
     known = set(times)
     if len(known) < 2 and not whole:
-        if lines:
+        if lines and SORTED_COMPLETIONS not in notes:
             notes.append("the lines have no distinct times: their order in the file is used")
         return None, PLAIN_CLOCK
     filled = times if len(times) == len(lines) else _filled(lines, notes)

@@ -5,8 +5,9 @@ Give `--model etcd-requests` the report's folder, with `client-N/operations.json
 read. A field that a layout lacks, such as `Version` before 2025, is not checked, and a note says so. If only some
 responses lack it, the verdict is not VALID.
 
-The key, the value and the revision of each watch event must fit the requests. The order and the completeness of
-watches, their previous values and the members' data directories are not checked.
+The key, the value and the revision of each watch event must fit the requests, and so must a read of an old revision.
+Messages call these `watch` and `old-range`, with the times between which their revision was made. The order and the
+completeness of watches, their previous values and the members' data directories are not checked.
 """
 
 from collections.abc import Iterator, Sequence

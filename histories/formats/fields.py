@@ -16,6 +16,7 @@ from fencepost.histories.formats.markers import holds_operation, is_marker
 from fencepost.histories.formats.renamed import renamed
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.formats.times import FIRST_TIME, LAST_TIME, time_of, with_time_field
+from fencepost.histories.notation import literal
 from fencepost.histories.suggestions import ignoring
 
 TYPES = (INVOKE, *COMPLETIONS)
@@ -89,7 +90,8 @@ class _Reader:
         lines = self._lines
         if not isinstance(written, dict):
             raise lines.error(
-                f"an operation is expected, a map with type, process, f and value, not {str(written)[:60]!r}", number
+                f"an operation is expected, a map with type, process, f and value, not {literal(str(written)[:60])}",
+                number,
             )
         data = renamed(written, lines.reading)
         given = data.get("type")
@@ -133,7 +135,7 @@ class _Reader:
         if isinstance(process, float) and process.is_integer():
             return int(process)
         if not (process is None or isinstance(process, (int, str))):
-            raise self._lines.error(f"process is {process!r:.40}, not a number or a name", number)
+            raise self._lines.error(f"process is {literal(process):.40}, not a number or a name", number)
         return process
 
     def _function(self, number: int, data: dict[Any, Any]) -> Any:
@@ -144,7 +146,7 @@ class _Reader:
             return str(f).lower()
         if not isinstance(f, str) and data.get("process") != NEMESIS:  # the nemesis may use a vector: [:db :kill]
             raise self._lines.error(
-                f"f is {f!r:.40}, not a name"
+                f"f is {literal(f):.40}, not a name"
                 + (f"; give it one, such as --function {f}=write" if isinstance(f, int) else ""),
                 number,
             )
@@ -152,7 +154,7 @@ class _Reader:
 
     def _type_error(self, number: int, data: dict[Any, Any]) -> HistoryError:
         given = data.get("type")
-        what = "an operation without a type" if given is None else f"type {given!r:.40}"
+        what = "an operation without a type" if given is None else f"type {literal(given):.40}"
         hint = ""
         if other := next((name for name, value in data.items() if given is None and value in TYPES), None):
             hint = f"; add --field {other}=type"
@@ -191,4 +193,4 @@ def _whole(lines: Lines, number: int, name: str, value: Any) -> int | None:
         return value
     if (isinstance(value, float) and value.is_integer()) or (isinstance(value, str) and _WHOLE.fullmatch(value)):
         return int(value)
-    raise lines.error(f"{name} is {value!r:.40}, not a whole number", number)
+    raise lines.error(f"{name} is {literal(value):.40}, not a whole number", number)

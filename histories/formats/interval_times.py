@@ -15,6 +15,7 @@ from fencepost.histories.foreign.time_names import CALL, DURATION, EVENT, RETURN
 from fencepost.histories.foreign.time_values import NUMBER, WITH_UNIT, parse_time, unix_unit
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.formats.times import checked_fraction, time_of
+from fencepost.histories.notation import literal
 
 #: Values of `return` that mean "never returned".
 _NEVER = (2**63 - 1, 0, -1)
@@ -72,7 +73,7 @@ class IntervalTimes:
         if called is not None and (duration := data.pop(DURATION, None)) is not None:
             returned = self._after(called, names[DURATION], duration, number)
             if returned is not None and self._unit_ns is None and self._lines.reading.time_notation == NUMBER:
-                self._lengths.append((repr(data.get("process")), called, returned - called))
+                self._lengths.append((literal(data.get("process")), called, returned - called))
             return called, returned
         if end in _NEVER and end != call:
             return called, None
@@ -115,7 +116,7 @@ class IntervalTimes:
     def _after(self, called: Any, name: str, value: Any, number: int) -> Any:
         duration = parse_time(value)
         if duration is None or duration.notation not in (NUMBER, WITH_UNIT):
-            raise self._lines.error(f"{name} is {value!r:.40}, not a duration", number)
+            raise self._lines.error(f"{name} is {literal(value):.40}, not a duration", number)
         if duration.amount < 0:
             return None
         is_number = self._lines.reading.time_notation == NUMBER

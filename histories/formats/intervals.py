@@ -38,6 +38,7 @@ from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.markers import is_marker
 from fencepost.histories.formats.outputs import Output, output_of, resolve_ok_fields
 from fencepost.histories.formats.source import Lines
+from fencepost.histories.notation import literal
 
 #: Porcupine's EventKind is a bool in Go.
 _KINDS = {"call": CALL, "return": RETURN, False: CALL, True: RETURN}
@@ -113,7 +114,7 @@ class _Reader:
         objects = read_forms(self._lines) if _EDN_MAP.search(sample) else read_values(self._lines)
         for self._number, raw in objects:  # error messages use this line number
             if not isinstance(raw, dict):
-                raise self._error(f"an object with call and return is expected, not {raw!r:.60}")
+                raise self._error(f"an object with call and return is expected, not {literal(raw):.60}")
             data = self._named(raw, "")
             if self._is_marker(data):
                 refusal = refusal or self._without_call(data)
@@ -230,7 +231,7 @@ class _Reader:
             elif "f" in data and "value" not in data:
                 data["value"] = request_input
             else:
-                raise self._error(f"the input is {request_input!r:.60}; it must name the function as f or op")
+                raise self._error(f"the input is {literal(request_input):.60}; it must name the function as f or op")
         invocation = IntervalOp._make(self._invocation(called, client, data))
         if answer is None and normalize_name(invocation.f) in QUERIES and not has_input:  # `value` holds the result
             answer, invocation = invocation.value, invocation._replace(value=None)
@@ -273,7 +274,8 @@ class _Reader:
         kind, identity, value = data.pop("type"), data.pop("id", None), data.pop("value", None)
         if not isinstance(kind, (str, bool)) or kind not in _KINDS or not isinstance(identity, (int, str)):
             raise self._error(
-                f"kind {kind!r:.20}, id {identity!r:.20}: the kind must be call or return, the id a number"
+                f"kind {literal(kind):.20}, id {literal(identity):.20}: the kind must be call or return, "
+                f"the id a number"
             )
         client = data.pop("process", f"operation {identity}")
         if _KINDS[kind] == RETURN:
@@ -309,7 +311,7 @@ class _Reader:
         if isinstance(client, float) and client.is_integer():
             client = int(client)
         if not isinstance(client, (int, str)):
-            raise self._error(f"the client is {client!r:.40}, not a number or a name")
+            raise self._error(f"the client is {literal(client):.40}, not a number or a name")
         f = fields.pop("f", None)
         if f is None:
             f = fields.pop("type", None)

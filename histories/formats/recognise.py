@@ -51,7 +51,15 @@ def recognise(lines: Lines) -> str:
         return _layout_of_json(start, lines)
     if not start or start[0] in "{[(" or _TAG.match(ahead[0]):
         return INTERVALS if _has_edn_intervals(start, lines) else EDN
+    if _is_table(start):
+        example = '{"process": 0, "type": "invoke", "f": "write", "value": 3}'
+        raise lines.error(f"this looks like CSV, which is not read; write each row as a line of JSON: {example}", 1)
     raise lines.error(f"unknown format: {start.splitlines()[0].strip()[:60]!r}; specify it with --format", 1)
+
+
+def _is_table(start: str) -> bool:
+    """Whether the first two lines have three columns or more."""
+    return any(all(row.count(mark) > 1 for row in start.splitlines()[:2]) for mark in ",;\t")
 
 
 def _has_edn_intervals(start: str, lines: Lines) -> bool:

@@ -15,6 +15,7 @@ from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.source import Lines
+from fencepost.histories.notation import literal
 
 _STARTS = {"Append": "append", "Read": "read", "CheckTail": "check-tail"}
 #: The variant of each completion, without the name of its function -> its type.
@@ -39,7 +40,9 @@ def read_s2_events(lines: Lines) -> Iterator[HistoryOp]:
             )
         if side == "Start":
             if variant not in _STARTS:
-                raise lines.error(f"the Start is {variant!r:.40}; it must be one of {', '.join(_STARTS)}", number)
+                raise lines.error(
+                    f"the Start is {literal(variant):.40}; it must be one of {', '.join(_STARTS)}", number
+                )
             client = f"operation {op_id}" if client in busy else client  # an indefinite failure is written last
             started[op_id] = variant, client
             busy.add(client)
@@ -49,7 +52,7 @@ def read_s2_events(lines: Lines) -> Iterator[HistoryOp]:
         busy.remove(client)
         type_ = _FINISHES.get(variant.removeprefix(start))
         if type_ is None or (start, variant.removeprefix(start)) == ("Append", "Failure"):
-            raise lines.error(f"{variant!r:.40} is not a Finish of {start}", number)
+            raise lines.error(f"{literal(variant):.40} is not a Finish of {start}", number)
         yield HistoryOp(position, None, type_, client, _STARTS[start], None, fields, line=number)
 
 

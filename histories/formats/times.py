@@ -22,6 +22,7 @@ from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.time_names import CALL, EVENT, RETURN, SECOND_NS, TimeName, time_name
 from fencepost.histories.foreign.time_values import DATE, LOCAL_DATE, NUMBER, TIME_OF_DAY, parse_time
 from fencepost.histories.formats.source import Lines
+from fencepost.histories.notation import literal
 
 #: Times have 64 bits. The largest value is reserved for "never returned".
 FIRST_TIME, LAST_TIME = -(2**63), 2**63 - 2
@@ -43,14 +44,15 @@ def time_of(lines: Lines, number: int, name: str, value: Any) -> Any:
     time, reading = parse_time(value), lines.reading
     if time is None:
         raise lines.error(
-            f"{name} is {value!r:.40}, not a time; write a number, or a date such as 2026-03-01T10:00:00.125Z", number
+            f"{name} is {literal(value):.40}, not a time; write a number, or a date such as 2026-03-01T10:00:00.125Z",
+            number,
         )
     if not FIRST_TIME <= time.amount <= LAST_TIME:
-        raise lines.error(f"{name} is {value!r:.40}, {_BEYOND}", number)
+        raise lines.error(f"{name} is {literal(value):.40}, {_BEYOND}", number)
     reading.time_notation = reading.time_notation or time.notation
     if time.notation != reading.time_notation:
         raise lines.error(
-            f"{name} is {value!r:.40}, {time.notation}, but an earlier time is {reading.time_notation}; "
+            f"{name} is {literal(value):.40}, {time.notation}, but an earlier time is {reading.time_notation}; "
             "write all times in one way",
             number,
         )

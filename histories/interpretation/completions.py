@@ -13,6 +13,7 @@ from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.error_names import COMPARISON_FAILED
 from fencepost.histories.foreign.names import normalize_name, synonyms
 from fencepost.histories.foreign.outcomes import ATTEMPTS, is_success, suggests_failure
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 from fencepost.histories.suggestions import ignoring
 
@@ -61,8 +62,8 @@ def _command(call: Call, f: str, repeats: bool, reading: ReadContext) -> Call:
         return call._replace(type=FAIL, result=None, error=COMPARISON_FAILED if f == "cas" else call.error)
     if (suggests_failure(result) and (argument is not None or f in _BARE)) or (repeats and not _agrees(call)):
         raise LineError(
-            f"line {call.line}: {call.f} was invoked with {argument!r:.40} but completed ok with {result!r:.40}; "
-            "correct the history, or "
+            f"line {call.line}: {call.f} was invoked with {literal(argument):.40} but completed ok with "
+            f"{literal(result):.40}; correct the history, or "
             + ignoring(f"--field {call.f}.result", f"that says nothing about what {call.f} did")
         )
     return call._replace(result=None) if repeats and argument is not None and is_success(result) else call
@@ -111,8 +112,8 @@ def _compare_transaction(call: Call) -> None:
         return
     if len(argument) != len(result) or not all(map(_is_same_step, argument, result)):
         raise LineError(
-            f"line {call.line}: txn was invoked with {argument!r:.60} but completed with other "
-            f"micro-operations, {result!r:.60}; only the values of reads may differ"
+            f"line {call.line}: txn was invoked with {literal(argument):.60} but completed with other "
+            f"micro-operations, {literal(result):.60}; only the values of reads may differ"
         )
 
 

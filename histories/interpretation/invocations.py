@@ -11,6 +11,7 @@ from typing import Any
 
 from fencepost.histories.event import INVOKE
 from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.logical_time import SORTED_COMPLETIONS
 from fencepost.histories.foreign.names import normalize_name
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.outcomes import QUERIES
@@ -53,7 +54,8 @@ def with_invocations(ops: Iterable[HistoryOp], reading: ReadContext) -> Iterator
         "the history has only completions: each operation is assumed to begin when the previous one of its "
         "process completed"
     )
-    if all(op.time is not None for op in clients):
+    if None not in (times := {op.time for op in clients}) and len(times) > 1:
+        reading.note(SORTED_COMPLETIONS)
         clients.sort(key=lambda op: op.time or 0)
     clients = [
         op._replace(time=None, process=f"operation {op.index}" if op.process is None else op.process) for op in clients

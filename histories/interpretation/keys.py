@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from fencepost.histories.errors import LineError
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import OK, Call
 
 #: The functions that read one object and take no argument.
@@ -49,7 +50,7 @@ def _split(call: Call) -> Call:
         result = result[1]
     elif _is_pair(result) and call.type == OK and result != argument:
         raise LineError(
-            f"line {call.line}: {call.f} was invoked on the key {key!r:.40} but completed on "
-            f"{result[0]!r:.40}; a completion must have the key of its invocation"
+            f"line {call.line}: {call.f} was invoked on the key {literal(key):.40} but completed on "
+            f"{literal(result[0]):.40}; a completion must have the key of its invocation"
         )
     return call._replace(key=tuple(key) if isinstance(key, list) else key, argument=argument, result=result)

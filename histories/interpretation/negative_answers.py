@@ -27,6 +27,7 @@ from typing import Any
 
 from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS, ReadContext
 from fencepost.histories.foreign.error_names import Meaning, meaning_of
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 #: The option's name.
@@ -151,7 +152,7 @@ class _History:
             return call
         if self._reading.initial is None and self._is_early(call):
             return call
-        said = f"{name} ended with {_error_of(call)!r:.60}"
+        said = f"{name} ended with {literal(_error_of(call)):.60}"
         if call.type == INFO:
             advice = f"record it as fail, or add --option {OPTION}={IGNORE_ANSWERS}"
             self._doubt("info", call, f"{said} but is indeterminate, so that answer was not checked; {advice}")
@@ -184,8 +185,8 @@ class _History:
             self._doubt(
                 "initial",
                 call,
-                f"{call.f} found nothing, but the initial value is {initial!r:.40}; remove --initial if keys start "
-                f"absent, or {_CHOICES}",
+                f"{call.f} found nothing, but the initial value is {literal(initial):.40}; remove "
+                f"--initial if keys start absent, or {_CHOICES}",
             )
             self._reading.left_out["reads of nil"] += 1
             return None
@@ -203,7 +204,7 @@ class _History:
         if self._is_checking:
             self._reading.has_negative_answers = True
             return call._replace(extra_ok={})
-        self._doubt("version", call, f"a read returned version {version!r:.20} without its value; {_CHOICES}")
+        self._doubt("version", call, f"a read returned version {literal(version):.20} without its value; {_CHOICES}")
         return call
 
     @cached_property
@@ -226,7 +227,7 @@ class _History:
 
     def _is_early(self, call: Call) -> bool:
         """Return whether the call began before any operation showed that its key exists."""
-        return call.call <= self._exists_from.get(repr(call.key), call.call)
+        return call.call <= self._exists_from.get(literal(call.key), call.call)
 
     @cached_property
     def _exists_from(self) -> dict[str, int]:
@@ -234,7 +235,7 @@ class _History:
         first: dict[str, int] = {}
         for call in self._calls:
             if call.type == OK and call.ret is not None and (call.f not in self._lookups or _has_value(call)):
-                key = repr(call.key)
+                key = literal(call.key)
                 first[key] = min(call.ret, first.get(key, call.ret))
         return first
 

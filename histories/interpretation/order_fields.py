@@ -27,6 +27,7 @@ from fencepost.histories.foreign.names import MODEL_FIELDS, words_of
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 from fencepost.histories.foreign.time_names import DURATION, EVENT, OTHER, SECOND_NS, time_name
 from fencepost.histories.foreign.time_values import NUMBER, parse_time, unix_unit
+from fencepost.histories.notation import literal
 from fencepost.histories.suggestions import ignoring
 
 MISSING_TIMES = (
@@ -137,7 +138,7 @@ def _check_unreadable(lines: Sequence[HistoryOp], name: Any, reading: ReadContex
         path = name
     if path is None or all(other.extra.get(name) in (None, value) for other in lines):
         return
-    what = f"the field {path} looks like a time, but {value!r:.40} cannot be read as one"
+    what = f"the field {path} looks like a time, but {literal(value):.40} cannot be read as one"
     if _is_joined(lines):
         raise LineError(
             f"line {line.line}: {what}; write a number or an ISO 8601 date in the field time {_ignoring(name)}"

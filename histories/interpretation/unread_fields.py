@@ -29,6 +29,7 @@ from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import MODEL_FIELDS, normalize_name, words_of
 from fencepost.histories.foreign.operations import ANSWER, StructField
 from fencepost.histories.foreign.outcomes import COMMANDS, is_error, is_not_found, is_success, suggests_failure
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import OK, Call
 from fencepost.histories.suggestions import ignoring
 
@@ -188,7 +189,8 @@ def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Re
     for call in calls:
         if call.error is not None and call.type == OK and is_error(call.error) and not is_not_found(call.error):
             raise LineError(
-                f"line {call.line}: this {call.f} is ok but has the error {call.error!r:.40}; say what it means with "
+                f"line {call.line}: this {call.f} is ok but has the error {literal(call.error):.40}; say "
+                f"what it means with "
                 "--field error=NAME, where NAME is ignore if such operations succeeded, and unknown only if they are "
                 "indeterminate"
             )
@@ -246,7 +248,7 @@ def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect |
     is_beside_keys = any(_has_key(use.call) for use in uses)
     if has_keys and in_invocations and not is_beside_keys:
         return _Suspect("key", in_invocations[0].call, named != "key")
-    if (named == "key" and len({repr(use.value) for use in uses}) == 1) or (
+    if (named == "key" and len({literal(use.value) for use in uses}) == 1) or (
         _words(name) == ["id"] and distinct == len(in_invocations) > 0
     ):
         return None
@@ -311,7 +313,7 @@ def _unread_field_error(suspects: dict[Any, _Suspect]) -> HistoryError:
     if ANSWER in suspects:
         call = suspects[ANSWER].call
         return LineError(
-            f"line {call.line}: {call.f} returned {call.extra_ok.get(ANSWER)!r:.40}, which is not "
+            f"line {call.line}: {call.f} returned {literal(call.extra_ok.get(ANSWER)):.40}, which is not "
             f"read; correct the history, or {ignoring(f'--field {call.f}.result', _NOT_A_FAILURE)}"
         )
     shown = [(str(name)[:40], suspect) for name, suspect in suspects.items()][:_MOST_NAMED]

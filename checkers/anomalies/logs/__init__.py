@@ -31,6 +31,7 @@ from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyRe
 from fencepost.checkers.anomalies.transactions.analysis import metered
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import INFO, OK, Call
 
 #: The detector of each anomaly that is not a cycle.
@@ -140,7 +141,7 @@ def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
         key, value, (first, second, *_) = resent[0]
         more = f" (one of {len(resent)} such values)" if len(resent) > 1 else ""
         evidence.gap(
-            f"{value!r} was sent to log {key} by {first.words()} and again by {second.words()}{more}: a poll "
+            f"{literal(value)} was sent to log {key} by {first.words()} and again by {second.words()}{more}: a poll "
             "does not show which send it saw, so send each value only once"
         )
 

@@ -10,6 +10,7 @@ from fencepost.checkers.anomalies.logs.view import LogView
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
+from fencepost.histories.notation import literal
 
 
 def aborted_reads(view: LogView) -> Iterator[Anomaly]:
@@ -50,8 +51,8 @@ def precommitted_reads(view: LogView) -> Iterator[Anomaly]:
 def _precommitted(operation: LogOperation, key: str, value: object, allowed: str | None) -> Anomaly:
     return Anomaly(
         "precommitted-read",
-        f"{operation.words()} polled {value!r} from log {key}, which the same operation sent: a consumer sees a record "
-        "only once its transaction has committed",
+        f"{operation.words()} polled {literal(value)} from log {key}, which the same operation sent: a "
+        f"consumer sees a record only once its transaction has committed",
         (operation.number,),
         {"key": key, "value": plain_value(value)},
         allowed,

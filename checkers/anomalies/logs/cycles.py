@@ -17,6 +17,7 @@ from fencepost.checkers.anomalies.transactions.explanation import explain
 from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, Evidence
 from fencepost.checkers.core.budget import Budget
 from fencepost.histories.event import FAIL
+from fencepost.histories.notation import literal
 
 INTERLEAVED = "Kafka does not isolate sends, so the records of concurrent producers interleave"
 
@@ -67,5 +68,5 @@ def _link_sends(view: LogView, graph: DependencyGraph, place: dict[int, int]) ->
 def _wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
     key, value, following, _ = evidence
     if kind == WW:
-        return f"{before} sent {value!r} to log {key} right before {after}'s {following!r}"
-    return f"{after} polled {value!r} from log {key}, which {before} had sent"
+        return f"{before} sent {literal(value)} to log {key} right before {after}'s {literal(following)}"
+    return f"{after} polled {literal(value)} from log {key}, which {before} had sent"

@@ -6,6 +6,7 @@ from fencepost.checkers.anomalies.logs.view import LogView
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL
+from fencepost.histories.notation import literal
 
 
 def inconsistent_offsets(view: LogView) -> Iterator[Anomaly]:
@@ -13,7 +14,7 @@ def inconsistent_offsets(view: LogView) -> Iterator[Anomaly]:
     for key, log in view.logs.items():
         for offset, values in zip(log.offsets, log.values, strict=True):
             if len(values) > 1:
-                seen = "; ".join([f"{value!r} by {witness.words()}" for value, witness in values.items()])
+                seen = "; ".join([f"{literal(value)} by {witness.words()}" for value, witness in values.items()])
                 yield Anomaly(
                     "inconsistent-offsets",
                     f"different values were seen at offset {offset} of log {key}: {seen}",
@@ -35,7 +36,7 @@ def duplicates(view: LogView) -> Iterator[Anomaly]:
                 witnesses = [log.values[position][value] for position in positions]
                 yield Anomaly(
                     "duplicate",
-                    f"{value!r} lies at {len(offsets)} offsets of log {key}: "
+                    f"{literal(value)} lies at {len(offsets)} offsets of log {key}: "
                     + "; ".join(
                         [f"{offset} by {witness.words()}" for offset, witness in zip(offsets, witnesses, strict=True)]
                     ),

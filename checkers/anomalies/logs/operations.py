@@ -21,6 +21,7 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import LineError
 from fencepost.histories.event import FAIL, OK
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
 
 SUBSCRIBE = "subscribe"
@@ -45,7 +46,7 @@ class Record(NamedTuple):
     value: Any
 
     def words(self) -> str:
-        return f"{self.value!r}" if self.offset is None else f"{self.value!r} at offset {self.offset}"
+        return f"{literal(self.value)}" if self.offset is None else f"{literal(self.value)} at offset {self.offset}"
 
 
 class LogOperation(NamedTuple):
@@ -190,7 +191,8 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
                 raise ValueError
         except (TypeError, ValueError, AttributeError):
             raise LineError(
-                f"line {call.line}, operation {call.index}: {micro_operation!r:.80} is not a log micro-operation; "
+                f"line {call.line}, operation {call.index}: {literal(micro_operation):.80} is not a log "
+                f"micro-operation; "
                 'write ["send", key, [offset, value]] or ["poll", {key: [[offset, value], ...]}]'
             ) from None
         if f is None:

@@ -12,7 +12,8 @@ from fencepost.checkers.anomalies.transactions import list_append, rw_register
 from fencepost.checkers.anomalies.transactions.definitions import LIST_KINDS, REGISTER_KINDS
 
 _OPTIONS = {
-    "consistency_models": "the [isolation levels](isolation-levels.md) to check (default: strict-serializable)",
+    "consistency_models": "the [isolation levels](isolation-levels.md) to check, as `--level NAME` gives them "
+    "(default: strict-serializable)",
     "anomalies": "further anomalies that count",
     "exact": "`no` skips the [exact search](isolation-levels.md#exact), and accepts a history in which no anomaly was "
     "found, as Elle does",

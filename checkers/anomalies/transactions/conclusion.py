@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
-from fencepost.checkers.anomalies.report import AnomalyReport, report
+from fencepost.checkers.anomalies.report import CONTRADICTION, Anomaly, AnomalyReport, report
 from fencepost.checkers.anomalies.transactions.analysis import AnalysisState
 from fencepost.checkers.anomalies.transactions.consistency import (
     G_UPDATE,
@@ -19,9 +19,14 @@ from fencepost.checkers.anomalies.transactions.consistency import (
     impossible,
     weakest,
 )
+from fencepost.checkers.core.decision import VALID
 
 #: The level that histories are checked against unless another is requested.
 DEFAULT_MODELS = ("strict-serializable",)
+_POSTGRESQL = (
+    "PostgreSQL's REPEATABLE READ is snapshot isolation (--level snapshot-isolation), which allows write skew; "
+    "repeatable-read is Adya's level, which does not"
+)
 _SPECIAL = (*VISIBILITY, NON_PREFIX, G_UPDATE, *[kind + variant for kind in NO_ORDER for variant in VARIANTS])
 
 
@@ -30,13 +35,22 @@ class IsolationReport(AnomalyReport):
     """A report on transactions.
 
     incomplete: level -> what its check does not look for, for each requested level that was not decided.
+    levels: those that were asked for.
     """
 
     incomplete: dict[str, str] = field(default_factory=dict)
+    levels: tuple[str, ...] = ()
+
+    def _conclusion(self) -> list[str]:
+        if broken := [level for level in self.levels if forbidden([level]).intersection(self.kinds)]:
+            return [f"so this is not {' and not '.join(broken)}"]
+        if self.anomalies and self.verdict == VALID:
+            return [f"so nothing here violates {' or '.join(self.levels)}"]
+        return []
 
     def to_json(self) -> dict[str, Any]:
         """Return the report as plain data."""
-        return {**AnomalyReport.to_json(self), "incomplete": dict(self.incomplete)}
+        return {**AnomalyReport.to_json(self), "incomplete": dict(self.incomplete), "levels": list(self.levels)}
 
 
 def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str], *, exact: bool) -> IsolationReport:
@@ -50,7 +64,7 @@ def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str]
     if unchecked or not findings.forbidden:
         findings.evidence.gap(
             f"{' and '.join(unchecked) or 'an empty list of levels'} cannot be checked on transactions: name an "
-            "isolation level, such as consistency_models=strong-session-causal, serializable or strict-serializable"
+            "isolation level, such as --level strong-session-causal, serializable or strict-serializable"
         )
     permits = f"{' and '.join(map(canonical, models))} does not forbid it"
     if not forbidden(models):
@@ -61,7 +75,7 @@ def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str]
         special.add("G-single")
     general = set[str]().union(*map(implied, sorted(special))) - findings.forbidden
     found = [
-        anomaly if anomaly.kind in findings.forbidden else replace(anomaly, allowed=permits)
+        anomaly if anomaly.kind in findings.forbidden else _allowed(anomaly, permits)
         for anomaly in findings.anomalies
         if anomaly.kind not in general
     ]
@@ -75,4 +89,20 @@ def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str]
     result = IsolationReport(**{part.name: getattr(plain, part.name) for part in fields(plain)}, incomplete=incomplete)
     result.impossible_models = impossible(sorted(result.counts))
     result.weakest_impossible = weakest(result.impossible_models)
+    result.levels = tuple(dict.fromkeys(map(canonical, models)))
+    if _turns_on_the_name(result):
+        result.notes.append(_POSTGRESQL)
     return result
+
+
+def _allowed(anomaly: Anomaly, why: str) -> Anomaly:
+    """A cycle contradicts only a level that forbids it."""
+    return replace(anomaly, allowed=why, message=anomaly.message.replace(CONTRADICTION, ": a cycle."))
+
+
+def _turns_on_the_name(result: IsolationReport) -> bool:
+    """Whether it matters which of the two meanings of repeatable read the user has in mind."""
+    meanings = {"repeatable-read", "snapshot-isolation"}
+    return meanings.intersection(result.impossible_models) == {"repeatable-read"} and not meanings.isdisjoint(
+        result.levels
+    )

@@ -17,6 +17,7 @@ from fencepost.checkers.anomalies.transactions.transaction import READ, Transact
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.histories.event import OK
+from fencepost.histories.notation import key_name
 
 
 def evidence_of(history: Observations, spend: Spend) -> Evidence:
@@ -74,7 +75,7 @@ def _without_observed_writes(history: Observations) -> list[str]:
         if reader.number not in updating or (writer.ret or 0) < reader.call or writer.process == reader.process:
             return [
                 f"no read shows a write of another transaction (for example, {reader.words()} missed the write of "
-                f"{writer.words()} to {key}): a database that loses every write gives the same history"
+                f"{writer.words()} to {key_name(key)}): a database that loses every write gives the same history"
             ]
         skewed = True
     return [] if skewed else ["no read shows a write of another transaction: nothing was tested"]

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.checkers.anomalies.report import Anomaly
+from fencepost.checkers.anomalies.report import CONTRADICTION, Anomaly
 from fencepost.checkers.anomalies.transactions.cycles import Cycle
 from fencepost.checkers.anomalies.transactions.graph import EDGE_NAMES, PROCESS, REALTIME, DependencyGraph, Evidence
 from fencepost.checkers.linearizability.counterexample import plain_value
@@ -32,7 +32,7 @@ def explain(graph: DependencyGraph, cycle: Cycle, wording: Wording) -> Anomaly:
             why = f"it completed before {after} was invoked"
         else:
             why = wording(kind, evidence, before, after)
-        end = "." if following else ": a contradiction."
+        end = "." if following else CONTRADICTION
         lines.append(f"{before} came before {after}, because {why}{end}")
         steps.append(
             {

@@ -37,6 +37,7 @@ from fencepost.checkers.anomalies.transactions.weak_levels import check_weak_lev
 from fencepost.checkers.core.budget import Budget, Unlimited, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import OK
+from fencepost.histories.notation import key_name, literal
 from fencepost.histories.pairing import Call
 
 
@@ -150,11 +151,11 @@ def wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
     """Explain a data edge between list transactions."""
     key, value, following, _ = evidence
     if kind == WW:
-        return f"{after} appended {following!r} to {key} after {before} had appended {value!r}"
+        return f"{after} appended {literal(following)} to {key_name(key)} after {before} had appended {literal(value)}"
     if kind == WR:
-        return f"{after} read {key} ending in {value!r}, which {before} had appended"
-    read = f"[..., {value[0]!r}]" if value else "[]"
-    return f"{before} read {key} = {read}, which {after} overwrote by appending {following!r}"
+        return f"{after} read {key_name(key)} ending in {literal(value)}, which {before} had appended"
+    read = f"[..., {literal(value[0])}]" if value else "[]"
+    return f"{before} read {key_name(key)} = {read}, which {after} overwrote by appending {literal(following)}"
 
 
 def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
@@ -169,7 +170,7 @@ def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
                 (_, key, value), expected = wrong
                 yield Anomaly(
                     "internal",
-                    f"{transaction.words()} read {key} = {shown(value)}, but after its own earlier reads "
+                    f"{transaction.words()} read {key_name(key)} = {shown(value)}, but after its own earlier reads "
                     f"and appends it should have read {expected}",
                     (transaction.number,),
                     {"key": plain_value(key), "value": plain_value(value), "expected": expected},
@@ -206,7 +207,7 @@ def future_reads(history: Observations) -> Iterator[Anomaly]:
                 elif value in read.get(key, ()):
                     yield Anomaly(
                         "future-read",
-                        f"{transaction.words()} read {value!r} in {key} before it appended it",
+                        f"{transaction.words()} read {literal(value)} in {key_name(key)} before it appended it",
                         (transaction.number,),
                         {"key": plain_value(key), "value": plain_value(value)},
                     )

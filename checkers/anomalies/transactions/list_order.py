@@ -15,6 +15,7 @@ from fencepost.checkers.anomalies.transactions.observations import Observations
 from fencepost.checkers.anomalies.transactions.transaction import READ, Transaction, shown
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
+from fencepost.histories.notation import key_name, literal
 
 Elements = tuple[Any, ...]
 
@@ -70,7 +71,7 @@ def incompatible_orders(order: ListOrder) -> Iterator[Anomaly]:
                     reported.add(key)
                     yield Anomaly(
                         "incompatible-order",
-                        f"{transaction.words()} read {key} = {shown(value)} and {reader.words()} "
+                        f"{transaction.words()} read {key_name(key)} = {shown(value)} and {reader.words()} "
                         f"read {shown(longest)}: no order of appends gives both",
                         (transaction.number, reader.number),
                         {"key": plain_value(key), "values": [plain_value(value), plain_value(longest)]},
@@ -85,8 +86,8 @@ def duplicate_elements(order: ListOrder) -> Iterator[Anomaly]:
                 repeated = [element for element, times in Counter[Any](value).items() if times > 1]
                 yield Anomaly(
                     "duplicate-elements",
-                    f"{transaction.words()} read {key} = {shown(value)}, with "
-                    f"{', '.join(map(repr, repeated))} more than once",
+                    f"{transaction.words()} read {key_name(key)} = {shown(value)}, with "
+                    f"{', '.join(map(literal, repeated))} more than once",
                     (transaction.number,),
                     {"key": plain_value(key), "elements": plain_value(repeated)},
                 )
@@ -107,7 +108,7 @@ def dirty_updates(order: ListOrder) -> Iterator[Anomaly]:
                 if failed is not None:
                     yield Anomaly(
                         "dirty-update",
-                        f"{writer.words()} appended {element!r} to {key} after {failed.words()} had "
+                        f"{writer.words()} appended {literal(element)} to {key_name(key)} after {failed.words()} had "
                         f"appended to it and failed: {reader.words()} read {shown(elements)}",
                         (failed.number, writer.number, reader.number),
                         {"key": plain_value(key), "element": plain_value(element)},
@@ -128,8 +129,8 @@ def garbage_reads(order: ListOrder) -> Iterator[Anomaly]:
             elif appended:
                 yield Anomaly(
                     "garbage-read",
-                    f"{reader.words()} read {key} = {shown(elements)}, but no transaction appended "
-                    f"{element!r} to {key}",
+                    f"{reader.words()} read {key_name(key)} = {shown(elements)}, but no transaction appended "
+                    f"{literal(element)} to {key_name(key)}",
                     (reader.number,),
                     {"key": plain_value(key), "value": plain_value(element)},
                 )
@@ -148,8 +149,8 @@ def misordered_appends(order: ListOrder) -> Iterator[Anomaly]:
                 writer = order.history.possible[order.history.writers[key][element]]
                 yield Anomaly(
                     "misordered-appends",
-                    f"{writer.words()} appended {previous[element]!r} and then {element!r} to "
-                    f"{key}, but {reader.words()} read {shown(elements)}",
+                    f"{writer.words()} appended {literal(previous[element])} and then {literal(element)} to "
+                    f"{key_name(key)}, but {reader.words()} read {shown(elements)}",
                     (writer.number, reader.number),
                     {"key": plain_value(key), "elements": plain_value((previous[element], element))},
                 )

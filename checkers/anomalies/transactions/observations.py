@@ -8,6 +8,7 @@ from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.anomalies.transactions.transaction import READ, Transaction, shown
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
+from fencepost.histories.notation import key_name, literal
 
 #: Maps the value of a read to the written values that it shows. The last is the current version.
 Seen = Callable[[Any], tuple[Any, ...]]
@@ -76,13 +77,14 @@ class Observations:
         earlier = self.failed_writers.get(key, {}).get(value) if known is None else self.possible[known]
         if value == self.initial and f == "w":
             self.repeated.append(
-                f"{transaction.words()} wrote {'null' if value is None else shown(value)} to {key}, which stands for "
+                f"{transaction.words()} wrote {'null' if value is None else shown(value)} to "
+                f"{key_name(key)}, which stands for "
                 "the initial state: nothing can be inferred unless each write has a unique value"
             )
         elif earlier is not None:
             self.repeated.append(
-                f"{value!r} was written to {key} by {earlier.words()} and by {transaction.words()}: unless each "
-                "value is written once, nothing can be inferred"
+                f"{literal(value)} was written to {key_name(key)} by {earlier.words()} and by "
+                f"{transaction.words()}: unless each value is written once, nothing can be inferred"
             )
 
     @cached_property
@@ -120,7 +122,8 @@ class Observations:
         (key, value), place = next(iter(found.items()))
         number = "one value was" if len(found) == 1 else f"{len(found)} values were"
         return [
-            f"{number} read but never written, first {shown(value)} in {key} by {self.possible[place].words()}: "
+            f"{number} read but never written, first {shown(value)} in {key_name(key)} by "
+            f"{self.possible[place].words()}: "
             "either the history lacks the writers, or the database returned a corrupt value"
         ]
 
@@ -147,7 +150,7 @@ def aborted_reads(history: Observations) -> Iterator[Anomaly]:
                 reader, writer = history.possible[place], failed[element]
                 yield Anomaly(
                     "G1a",
-                    f"{reader.words()} read {key} = {shown(value)}, but {element!r} was written by "
+                    f"{reader.words()} read {key_name(key)} = {shown(value)}, but {literal(element)} was written by "
                     f"{writer.words()}, which failed",
                     (writer.number, reader.number),
                     {"key": plain_value(key), "value": plain_value(element)},
@@ -168,8 +171,8 @@ def intermediate_reads(history: Observations) -> Iterator[Anomaly]:
             reader, writer = history.possible[place], history.possible[writer_place]
             yield Anomaly(
                 "G1b",
-                f"{reader.words()} read {key} = {shown(value)}, an intermediate version of {writer.words()}, "
-                f"which wrote to {key} again after {elements[-1]!r}",
+                f"{reader.words()} read {key_name(key)} = {shown(value)}, an intermediate version of {writer.words()}, "
+                f"which wrote to {key_name(key)} again after {literal(elements[-1])}",
                 (writer.number, reader.number),
                 {"key": plain_value(key), "value": plain_value(elements[-1])},
             )
@@ -190,8 +193,8 @@ def lost_updates(history: Observations) -> Iterator[Anomaly]:
             if len(transactions) > 1:
                 yield Anomaly(
                     "lost-update",
-                    f"{len(transactions)} transactions read {key} = {shown(value)} and then wrote {key}: "
-                    f"{', '.join([transaction.words() for transaction in transactions])}",
+                    f"{len(transactions)} transactions read {key_name(key)} = {shown(value)} and then "
+                    f"wrote {key_name(key)}: {', '.join([transaction.words() for transaction in transactions])}",
                     tuple([transaction.number for transaction in transactions]),
                     {"key": plain_value(key), "value": plain_value(value)},
                 )

@@ -22,6 +22,7 @@ from fencepost.checkers.anomalies.transactions.transaction import READ, Transact
 from fencepost.checkers.core.budget import Spend, no_limit, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import OK
+from fencepost.histories.notation import key_name
 
 #: (key, version, a later version)
 Ordered = tuple[Any, Any, Any]
@@ -131,7 +132,7 @@ class VersionOrders:
         numbers = [self.history.possible[place].number for place in places]
         return Anomaly(
             "cyclic-versions",
-            f"the versions {', '.join(map(shown, cycle))} of {key} form a cycle in the order given by "
+            f"the versions {', '.join(map(shown, cycle))} of {key_name(key)} form a cycle in the order given by "
             f"{', '.join(sources)}",
             tuple(numbers),
             {"key": plain_value(key), "values": plain_value(tuple(cycle)), "sources": sources},

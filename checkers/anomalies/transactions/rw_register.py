@@ -43,6 +43,7 @@ from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.event import OK
+from fencepost.histories.notation import key_name
 from fencepost.histories.pairing import Call
 
 #: Assumption about the order of versions -> the weakest model that implies it.
@@ -302,10 +303,10 @@ def wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
     key, value, following, because = evidence
     later = because or "a later version"
     if kind == WW:
-        return f"{before} wrote {key} = {shown(value)} and {after} wrote {shown(following)}, {later}"
+        return f"{before} wrote {key_name(key)} = {shown(value)} and {after} wrote {shown(following)}, {later}"
     if kind == WR:
-        return f"{after} read {key} = {shown(value)}, which {before} had written"
-    return f"{before} read {key} = {shown(value)}, which {after} overwrote with {shown(following)}, {later}"
+        return f"{after} read {key_name(key)} = {shown(value)}, which {before} had written"
+    return f"{before} read {key_name(key)} = {shown(value)}, which {after} overwrote with {shown(following)}, {later}"
 
 
 def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
@@ -317,7 +318,7 @@ def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
                 if f == READ and state.get(key, value) != value:
                     yield Anomaly(
                         "internal",
-                        f"{transaction.words()} read {key} = {shown(value)}, but had read or written "
+                        f"{transaction.words()} read {key_name(key)} = {shown(value)}, but had read or written "
                         f"{shown(state[key])} just before",
                         (transaction.number,),
                         {"key": plain_value(key), "value": plain_value(value), "expected": plain_value(state[key])},
@@ -337,7 +338,7 @@ def future_reads(history: Observations) -> Iterator[Anomaly]:
                 elif value in read.get(key, ()):
                     yield Anomaly(
                         "future-read",
-                        f"{transaction.words()} read {key} = {shown(value)} before it wrote it",
+                        f"{transaction.words()} read {key_name(key)} = {shown(value)} before it wrote it",
                         (transaction.number,),
                         {"key": plain_value(key), "value": plain_value(value)},
                     )

@@ -18,6 +18,7 @@ from fencepost.checkers.anomalies.report import completed_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.event import OK
+from fencepost.histories.notation import key_name, literal
 from fencepost.histories.pairing import Call
 from fencepost.histories.suggestions import ignoring
 
@@ -72,15 +73,15 @@ class Transaction(NamedTuple):
 def _described(operation: MicroOperation) -> str:
     f, key, value = operation
     if f == "append":
-        return f"append {value!r} to {key}"
-    return f"{'read' if f == READ else 'write'} {key} = {shown(value)}"
+        return f"append {literal(value)} to {key_name(key)}"
+    return f"{'read' if f == READ else 'write'} {key_name(key)} = {shown(value)}"
 
 
 def shown(value: Any, limit: int = 12) -> str:
     """Format a value. A long list shows only its start and end."""
     if not isinstance(value, tuple):
-        return "nothing" if value is None else repr(value)
-    elements = [repr(element) for element in value]
+        return "nothing" if value is None else literal(value)
+    elements = [literal(element) for element in value]
     if len(elements) > limit:
         elements = [*elements[:2], "...", *elements[2 - limit :]]
     return f"[{', '.join(elements)}]"
@@ -107,7 +108,7 @@ def transactions(calls: Iterable[Call], write: str, order_field: str = "") -> li
 def _transaction(call: Call, write: str, order_field: str) -> Transaction:
     position = call.extra_ok.get(order_field) if order_field else None
     if position is not None and (type(position) not in (int, float) or not -inf < position < inf):
-        raise LineError(f"line {call.line}, operation {call.index}: {order_field} is {position!r}, not a number")
+        raise LineError(f"line {call.line}, operation {call.index}: {order_field} is {literal(position)}, not a number")
     value = call.result if call.type == OK else completed_value(call)
     if call.type != OK and not value and isinstance(call.argument, _SEQUENCES):
         value = call.argument
@@ -125,7 +126,11 @@ def _mismatch(call: Call, completed: list[MicroOperation], write: str) -> str:
     present = {(f, key) if f == READ else (f, key, value) for f, key, value in completed}
     for f, key, value in _micro_operations(call, call.argument, write, with_reads=True):
         if ((f, key) if f == READ else (f, key, value)) not in present:
-            return f"the read of {key} is missing" if f == READ else f"the write of {value!r} to {key} is missing"
+            return (
+                f"the read of {key_name(key)} is missing"
+                if f == READ
+                else f"the write of {literal(value)} to {key_name(key)} is missing"
+            )
     return ""
 
 
@@ -133,7 +138,8 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
     lists = write == "append"
     if not isinstance(value, _SEQUENCES):
         raise LineError(
-            f"line {call.line}, operation {call.index}: {call.f} has the value {value!r}, which is not a list of "
+            f"line {call.line}, operation {call.index}: {call.f} has the value {literal(value)}, which is "
+            f"not a list of "
             f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is not a transaction, '
             + ignoring(f"--function {call.f}", "it neither reads nor writes")
         )
@@ -156,7 +162,8 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
                 operations.append((f, hashable(key), () if lists and third is None else third))
         except (TypeError, ValueError):
             raise LineError(
-                f'line {call.line}, operation {call.index}: {micro_operation!r} is neither a read ["r", key, value] '
+                f"line {call.line}, operation {call.index}: {literal(micro_operation)} is neither a read "
+                f'["r", key, value] '
                 f'nor a write ["{write}", key, value]'
             ) from None
     return operations

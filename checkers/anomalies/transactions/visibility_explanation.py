@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Any
 
-from fencepost.checkers.anomalies.report import Anomaly
+from fencepost.checkers.anomalies.report import CONTRADICTION, Anomaly
 from fencepost.checkers.anomalies.transactions.consistency import CAUSALITY, FRACTURED, NONMONOTONIC, PROCESS
 from fencepost.checkers.anomalies.transactions.graph import PROCESS as PROCESS_EDGE
 from fencepost.checkers.anomalies.transactions.observed import Observed, Read
@@ -15,6 +15,7 @@ from fencepost.checkers.anomalies.transactions.visibility import Visible
 from fencepost.checkers.core.budget import Spend
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.escaping import printable
+from fencepost.histories.notation import key_name, literal
 
 _HEADLINES = {
     NONMONOTONIC: "a fractured read: a transaction saw another, then missed one of its writes",
@@ -38,11 +39,11 @@ class VisibilityExplanation:
         self._visible(writer, read.reader)
         written = self._seen.written[writer][read.key]
         lacks = (
-            f"without {written!r}, which {self._name(writer)} appended"
+            f"without {literal(written)}, which {self._name(writer)} appended"
             if self._lists
             else (f"although {self._name(writer)} wrote {shown(written)}")
         )
-        self._lines.append(f"But {self._name(read.reader)} read {read.key} = {shown(read.value)}, {lacks}.")
+        self._lines.append(f"But {self._name(read.reader)} read {key_name(read.key)} = {shown(read.value)}, {lacks}.")
         self._step("rw", read.reader, writer, read.key, read.value, written)
         return self._anomaly()
 
@@ -60,7 +61,7 @@ class VisibilityExplanation:
                 self._overwritten(*why[before, after])
                 path = []
             path.append(after)
-        self._lines[-1] = self._lines[-1][:-1] + ": a contradiction."
+        self._lines[-1] = self._lines[-1][:-1] + CONTRADICTION
         return self._anomaly()
 
     def _overwritten(self, writer: int, read: Read) -> None:
@@ -68,8 +69,8 @@ class VisibilityExplanation:
         written = self._seen.written[writer][read.key]
         name, source = self._name(writer), self._name(read.source)
         self._lines.append(
-            f"{self._name(read.reader)} read {read.key} = {shown(read.value)} of {source}, not {shown(written)} of "
-            f"{name}, so {name} came before {source}."
+            f"{self._name(read.reader)} read {key_name(read.key)} = {shown(read.value)} of {source}, not "
+            f"{shown(written)} of {name}, so {name} came before {source}."
         )
         self._step("ww", writer, read.source, read.key, written, read.value)
 
@@ -101,8 +102,8 @@ class VisibilityExplanation:
             else:
                 _, key, value, _ = self._seen.reads[after][index]
                 written = self._seen.written[before][key]
-                why = f"{second} read {key} = {shown(value)}, " + (
-                    f"with {written!r}, which {first} appended" if self._lists else f"which {first} wrote"
+                why = f"{second} read {key_name(key)} = {shown(value)}, " + (
+                    f"with {literal(written)}, which {first} appended" if self._lists else f"which {first} wrote"
                 )
                 self._step("wr", before, after, key, written, None)
             self._lines.append(sentence.format(before=first, after=second, why=why))

@@ -19,6 +19,7 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.reading import done, hashable, pair_of
 from fencepost.checkers.linearizability.models.register import ANSWERS
 from fencepost.histories.errors import LineError
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 READ, WRITE = "read", "wrote"
@@ -70,7 +71,7 @@ class Register:
         """Return the name of a value in messages."""
         if self.versioned:
             return f"version {value}"
-        return f"{value!r}" + (" (the initial value)" if value == self.first else "")
+        return f"{literal(value)}" + (" (the initial value)" if value == self.first else "")
 
 
 def registers(calls: Iterable[Call], initial: Any, spend: Spend, evidence: Evidence) -> Iterator[Register]:
@@ -229,7 +230,7 @@ _Effect = tuple[tuple[Hashable] | None, tuple[Hashable] | None]
 def _versioned(call: Call) -> _Effect:
     version = call.extra_ok.get("version") if call.type == OK else None
     if version is not None and type(version) is not int:
-        raise LineError(f"line {call.line}: version should be a whole number, but is {version!r:.60}")
+        raise LineError(f"line {call.line}: version should be a whole number, but is {literal(version):.60}")
     if call.f in _READS:
         return (None if version is None else (version,)), None
     # An indeterminate write has no version. It appears only through the reads of the version that it created.

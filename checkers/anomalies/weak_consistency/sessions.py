@@ -32,6 +32,7 @@ from fencepost.checkers.anomalies.weak_consistency.registers import (
 from fencepost.checkers.core.budget import Budget, Exhausted, Spend, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
 
 #: Yields pairs of accesses of one session. The first value must not come after the second.
@@ -350,7 +351,7 @@ def _cycle_anomaly(name: str, register: Register, cycle: list[Step]) -> Anomaly:
 
 
 def _unwritten(register: Register, access: Access) -> Anomaly:
-    held = f"{access.call.result!r} as " if register.versioned else ""
+    held = f"{literal(access.call.result)} as " if register.versioned else ""
     return _violation(
         UNWRITTEN,
         register,
@@ -365,7 +366,7 @@ def _violation(kind: str, register: Register, message: str, calls: Sequence[Call
 
 
 def _where(register: Register) -> str:
-    return "" if register.key is None else f"key {register.key!r}: "
+    return "" if register.key is None else f"key {literal(register.key)}: "
 
 
 # --- the models -------------------------------------------------------------------------------------------------------

@@ -19,6 +19,7 @@ from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models import MODELS as OBJECTS
 from fencepost.checkers.linearizability.models import make_model
 from fencepost.histories.errors import InputError
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import INFO, OK, Call
 
 NAME = "bounded-staleness"
@@ -120,7 +121,7 @@ def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None)
         indexes.setdefault((call.process, call.ret), []).append(call.index)
     for key, counterexample in analysis.counterexamples:
         words = f"is older than {staleness}" if staleness is not None else "is impossible with any staleness"
-        where = "" if key is None else f"key {key!r}: "
+        where = "" if key is None else f"key {literal(key)}: "
         culprit = next(
             (
                 operation

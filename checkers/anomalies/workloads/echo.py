@@ -7,6 +7,7 @@ from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyRe
 from fencepost.checkers.anomalies.workloads.findings import Check, named, run_rule
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
 
 _FUNCTIONS = Functions("an echo workload", {"echo": ()})
@@ -29,7 +30,7 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         if answer != call.argument:
             yield Anomaly(
                 "wrong-echo",
-                f"{named(call)} asked {call.argument!r} and got {answer!r}",
+                f"{named(call)} asked {literal(call.argument)} and got {literal(answer)}",
                 (call.index,),
                 {"asked": plain_value(call.argument), "got": plain_value(answer)},
             )

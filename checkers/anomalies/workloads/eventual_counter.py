@@ -24,6 +24,7 @@ from fencepost.checkers.anomalies.workloads.findings import (
 )
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.models.reading import hashable
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 #: With more possible sums than this the verdict is unknown.
@@ -65,7 +66,7 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
             if count not in sums:
                 yield Anomaly(
                     "wrong-sum",
-                    f"{named(call)} is a final read of {call.result!r}, but the additions make {due}",
+                    f"{named(call)} is a final read of {literal(call.result)}, but the additions make {due}",
                     (call.index,),
                     {"value": call.result, "least": least, "most": most},
                 )

@@ -9,6 +9,7 @@ from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.reading import done, hashable
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import INFO, OK, Call
 
 #: The gap of a history, or of one of its keys, without a successful read.
@@ -95,6 +96,6 @@ def named(call: Call) -> str:
 
 def listed(values: Iterable[Any], total: int | None = None, limit: int = 8) -> str:
     """Format the first few values. `total` is the full count, if `values` holds only the first ones."""
-    words = [repr(value) for value in values]
+    words = [literal(value) for value in values]
     more = (total or len(words)) - limit
     return ", ".join(words[:limit]) + (f" and {more} more" if more > 0 else "")

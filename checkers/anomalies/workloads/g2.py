@@ -15,6 +15,7 @@ from fencepost.checkers.anomalies.workloads.findings import Check, named, run_ru
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable, pair_of
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import INFO, Call
 
 _FUNCTIONS = Functions("a G2 workload", {"insert": ()})
@@ -34,7 +35,7 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         if other is not call:
             yield Anomaly(
                 "G2",
-                f"{named(other)} and {named(call)} both inserted a row of key {key!r}, though each "
+                f"{named(other)} and {named(call)} both inserted a row of key {literal(key)}, though each "
                 "does so only if there is none",
                 (other.index, call.index),
                 {"key": plain_value(key)},

@@ -28,6 +28,7 @@ from fencepost.checkers.anomalies.workloads.findings import (
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import done, hashable
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 _FUNCTIONS = Functions("this workload", {"write": ("w", "insert", "add", "put"), "read": READS})
@@ -100,8 +101,8 @@ def _wrong(read: Call, seen: dict[Hashable, None], writes: _Writes) -> Iterator[
     if count:
         yield Anomaly(
             "missing-predecessor",
-            f"{named(read)} read {done(latest)!r} but not {listed(missing, count)}, which had been written before "
-            f"{named(latest)} began",
+            f"{named(read)} read {literal(done(latest))} but not {listed(missing, count)}, which had been "
+            f"written before {named(latest)} began",
             (writes.acknowledged[missing[0]].index, latest.index, read.index),
             {"missing": plain_value(tuple(missing)), "count": count},
         )
@@ -132,14 +133,15 @@ def _gaps(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         if written and key not in written:
             yield Anomaly(
                 "unexpected",
-                f"{named(call)} read {found!r} of key {key!r}, which was never written",
+                f"{named(call)} read {literal(found)} of key {literal(key)}, which was never written",
                 (call.index,),
                 {"values": plain_value(found)},
             )
         if False in there[there.index(True) :]:
             yield Anomaly(
                 "gap",
-                f"{named(call)} read {found!r} (newest subkey first): a subkey exists, but an earlier one is missing",
+                f"{named(call)} read {literal(found)} (newest subkey first): a subkey exists, but an "
+                f"earlier one is missing",
                 (call.index,),
                 {"values": plain_value(found)},
             )

@@ -18,6 +18,7 @@ from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import LineError
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 _PARTS = Functions("a long-fork transaction", {"r": ("read", "get"), "w": ("write", "put")})
@@ -52,7 +53,9 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         if f == "w":
             has_writes = True
             if call.type != FAIL and written.setdefault(key, (call, value))[0] is not call:
-                check.evidence.gap(f"{key!r} was written by {named(written[key][0])} and by {named(call)}: {_ONCE}")
+                check.evidence.gap(
+                    f"key {literal(key)} was written by {named(written[key][0])} and by {named(call)}: {_ONCE}"
+                )
                 return
         elif call.type == OK:
             keys = tuple(dict.fromkeys(key for _, key, _ in parts))
@@ -109,7 +112,8 @@ def _unexpected(groups: _Groups, written: dict[Hashable, tuple[Call, Hashable]],
             if key not in written or written[key][1] != value:
                 yield Anomaly(
                     "unexpected",
-                    f"{named(call)} read {value!r} in {key!r}, which was never written, or whose write failed",
+                    f"{named(call)} read {literal(value)} in key {literal(key)}, which was never written, "
+                    f"or whose write failed",
                     (call.index,),
                     {"key": plain_value(key), "value": plain_value(value)},
                 )
@@ -125,7 +129,7 @@ def _forks_across_groups(groups: _Groups, check: Check) -> Iterator[Anomaly]:
             for key in keys:
                 ends = [("write", key), ("read", call.index)]
                 before, after = ends if key in seen else ends[::-1]
-                words = f"{named(call)} {'saw' if key in seen else 'missed'} the write of {key!r}"
+                words = f"{named(call)} {'saw' if key in seen else 'missed'} the write of key {literal(key)}"
                 order.add(before, after, Reason(words, (call,), key in seen))
     for cycle in order.cycles():
         yield Anomaly(

@@ -28,6 +28,7 @@ from fencepost.checkers.anomalies.workloads.findings import (
 )
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 _ADDS = ("add", "broadcast")
@@ -149,7 +150,7 @@ def _missing(
     proof = "had been added" if witness.f in _ADDS else "had been read"
     yield Anomaly(
         "lost" if is_lost else "stale",
-        f"{element!r} {proof} by {named(witness)}, and {named(read)}, which began later, did not find it"
+        f"{literal(element)} {proof} by {named(witness)}, and {named(read)}, which began later, did not find it"
         + ("; nor did any read after it" if is_lost else ", though others did later"),
         (witness.index, read.index),
         {"element": plain_value(element)},

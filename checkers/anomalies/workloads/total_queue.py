@@ -17,6 +17,7 @@ from fencepost.checkers.anomalies.workloads.findings import Check, element_of, e
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable, refused_as
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 from fencepost.histories.plurals import count
 
@@ -75,14 +76,17 @@ def _too_many(taken: Counter[Hashable], takers: dict[Hashable, Call], attempts: 
         if element in attempts:
             yield Anomaly(
                 "duplicated",
-                f"{element!r} came out {count(times, 'time')} more than it went in, last by {named(call)}",
+                f"{literal(element)} came out {count(times, 'time')} more than it went in, last by {named(call)}",
                 (call.index,),
                 data,
                 _REPEATED,
             )
         else:
             yield Anomaly(
-                "unexpected", f"{named(call)} dequeued {element!r}, which was never enqueued", (call.index,), data
+                "unexpected",
+                f"{named(call)} dequeued {literal(element)}, which was never enqueued",
+                (call.index,),
+                data,
             )
 
 
@@ -113,7 +117,7 @@ def _lost(
         call = enqueues[element]
         yield Anomaly(
             "lost",
-            f"{element!r} was enqueued by {named(call)} and never came out{doubt}",
+            f"{literal(element)} was enqueued by {named(call)} and never came out{doubt}",
             (call.index,),
             {"element": plain_value(element)},
         )

@@ -8,6 +8,7 @@ from fencepost.checkers.anomalies.workloads.findings import Check, named, run_ru
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import Call
 
 _FUNCTIONS = Functions("an id generator", {"generate": ("generate-id", "next-id", "next")})
@@ -26,7 +27,7 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         if other is not call:
             yield Anomaly(
                 "duplicate-id",
-                f"{named(other)} and {named(call)} both got {call.result!r}",
+                f"{named(other)} and {named(call)} both got {literal(call.result)}",
                 (other.index, call.index),
                 {"id": plain_value(call.result)},
             )

@@ -21,6 +21,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of, pair_of, query, refused_as
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
 
 _OUTSIDE = (None, -1)
@@ -44,7 +45,7 @@ class ConsumerOffset(SequentialModel):
         if operation.f == "fetch":
             if operation.crashed or operation.result == offset:
                 return state
-            return Inconsistent(f"fetched {operation.result!r} but {offset!r} is committed")
+            return Inconsistent(f"fetched {literal(operation.result)} but {literal(offset)} is committed")
         if operation.f == "join":
             if operation.crashed:
                 return generation, True, offset

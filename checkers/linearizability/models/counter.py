@@ -24,6 +24,7 @@ from fencepost.checkers.linearizability.models.reading import Reader, done, exch
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 
@@ -51,11 +52,11 @@ class Counter(EffectModel):
 
     def refusal(self, state: Any, operation: Operation) -> str:
         if operation.f == "read":
-            return f"read {operation.result!r} but the counter is at {state}"
+            return f"read {literal(operation.result)} but the counter is at {state}"
         if operation.f not in ("add-and-get", "get-and-add"):
             return unknown_function(operation, self.name).reason
         right = state if operation.f == "get-and-add" else state + operation.argument
-        return f"{operation.f} returned {operation.result!r} but should have returned {right}"
+        return f"{operation.f} returned {literal(operation.result)} but should have returned {right}"
 
     def tells(self, operation: Operation) -> bool:
         return operation.f != "add" and not operation.crashed
@@ -71,7 +72,7 @@ def _added(call: Call) -> Operation | None:
     added = done(call) if call.f == "add" else call.argument
     amount = 1 if added is None else added
     if not isinstance(amount, int) or isinstance(amount, bool):
-        raise LineError(f"line {call.line}: {call.f} should add a whole number, but adds {amount!r}")
+        raise LineError(f"line {call.line}: {call.f} should add a whole number, but adds {literal(amount)}")
     return operation_of(call, amount)
 
 

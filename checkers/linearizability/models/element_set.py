@@ -18,6 +18,7 @@ from fencepost.checkers.linearizability.near_linear import elements
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 
@@ -36,7 +37,7 @@ class ElementSet(SequentialModel):
         if operation.f == "read":
             if operation.crashed or operation.result == state or tuple(sorted(operation.result, key=rank)) == state:
                 return state
-            return Inconsistent(f"read {operation.result!r} but the set holds {state!r}")
+            return Inconsistent(f"read {literal(operation.result)} but the set holds {literal(state)}")
         present = element in state
         if operation.f == "contains":
             if operation.crashed or operation.result is present:
@@ -56,8 +57,8 @@ class ElementSet(SequentialModel):
     @staticmethod
     def _found(element: Any, present: bool, operation: Operation) -> str:
         return (
-            f"{operation.f}({element!r}) gave {operation.result!r} "
-            f"but the set {'holds' if present else 'does not hold'} {element!r}"
+            f"{operation.f}({literal(element)}) gave {literal(operation.result)} "
+            f"but the set {'holds' if present else 'does not hold'} {literal(element)}"
         )
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
@@ -90,7 +91,7 @@ def _read(call: Call) -> Operation | None:
     if call.type != OK:
         return operation_of(call)
     if not isinstance(call.result, list | tuple | set | frozenset):
-        raise LineError(f"line {call.line}: read should give the set's elements, but gives {call.result!r}")
+        raise LineError(f"line {call.line}: read should give the set's elements, but gives {literal(call.result)}")
     return operation_of(call, None, tuple(sorted((hashable(element) for element in call.result), key=rank)))
 
 

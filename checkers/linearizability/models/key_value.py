@@ -28,6 +28,7 @@ from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.keys import split_keys
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
 
 
@@ -63,9 +64,9 @@ class KeyValue(EffectModel):
 
     def refusal(self, state: Any, operation: Operation) -> str:
         if operation.f == "get":
-            return f"got {operation.result!r} but {operation.argument!r} holds {state!r}"
+            return f"got {literal(operation.result)} but {literal(operation.argument)} holds {literal(state)}"
         if operation.f == "append":
-            return f"appended to {operation.argument[0]!r}, which holds {state!r}"
+            return f"appended to {literal(operation.argument[0])}, which holds {literal(state)}"
         return unknown_function(operation, self.name).reason
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
@@ -96,7 +97,7 @@ def _content(initial: Any) -> tuple[tuple[Any, Any], ...]:
     if initial is None:
         return ()
     if not isinstance(initial, dict):
-        raise ValueError(f"kv starts with a map of its keys to their values, not with {initial!r}")
+        raise ValueError(f"kv starts with a map of its keys to their values, not with {literal(initial)}")
     return hashable(initial)  # type: ignore[no-any-return]
 
 
@@ -119,7 +120,7 @@ def _put_or_append(call: Call) -> Operation | None:
         return None
     key, value = (call.key, done(call)) if call.key is not None else pair_of(call, "[key, value]")
     if call.f == "append" and not isinstance(value, str):
-        raise LineError(f"line {call.line}: append should add a string, but adds {value!r}")
+        raise LineError(f"line {call.line}: append should add a string, but adds {literal(value)}")
     return operation_of(call, (key, value))
 
 
@@ -131,7 +132,7 @@ def _validate(calls: Sequence[Call]) -> None:
                 value = done(call) if call.key is not None else pair_of(call, "[key, value]")[1]
                 if not isinstance(value, str):
                     raise LineError(
-                        f"line {call.line}: put should set a string where there are appends, but sets {value!r}"
+                        f"line {call.line}: put should set a string where there are appends, but sets {literal(value)}"
                     )
 
 

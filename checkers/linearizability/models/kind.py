@@ -5,6 +5,7 @@ from typing import Any, Protocol
 
 from fencepost.checkers.linearizability.models.reading import Reader
 from fencepost.checkers.linearizability.operation import Model
+from fencepost.histories.notation import literal
 
 
 class Make(Protocol):
@@ -37,7 +38,7 @@ class ModelKind:
 def no_initial(name: str, initial: Any) -> None:
     """Raise ValueError if an initial value is given."""
     if initial is not None:
-        raise ValueError(f"{name} always starts empty: remove --initial {initial!r}")
+        raise ValueError(f"{name} always starts empty: remove --initial {literal(initial)}")
 
 
 def whole_number(name: str, initial: Any, default: int, at_least: int | None = None) -> int:
@@ -46,7 +47,7 @@ def whole_number(name: str, initial: Any, default: int, at_least: int | None = N
         return default
     if not isinstance(initial, int) or isinstance(initial, bool) or (at_least is not None and initial < at_least):
         bound = "" if at_least is None else f" of at least {at_least}"
-        raise ValueError(f"{name} starts with a whole number{bound}, not with {initial!r}")
+        raise ValueError(f"{name} starts with a whole number{bound}, not with {literal(initial)}")
     return initial
 
 
@@ -55,5 +56,5 @@ def list_of(name: str, initial: Any) -> list[Any]:
     if initial is None:
         return []
     if not isinstance(initial, list | tuple):
-        raise ValueError(f"{name} starts with a list of its elements, not with {initial!r}")
+        raise ValueError(f"{name} starts with a list of its elements, not with {literal(initial)}")
     return list(initial)

@@ -20,6 +20,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, whole_numb
 from fencepost.checkers.linearizability.models.reading import Reader, exchange, operation_of, query
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 
@@ -90,7 +91,7 @@ def _token(call: Call, token: Any) -> Any:
         what = "give a token, a whole number, but gives"
         if call.f != "acquire":
             what = "name a token, a whole number, but has"
-        raise LineError(f"line {call.line}: {call.f} should {what} {token!r}")
+        raise LineError(f"line {call.line}: {call.f} should {what} {literal(token)}")
     return token
 
 
@@ -103,7 +104,7 @@ def _acquire(call: Call) -> Operation | None:
 def _check(call: Call) -> Operation | None:
     _token(call, call.argument)
     if call.type == OK and not isinstance(call.result, bool):
-        raise LineError(f"line {call.line}: check should give true or false, but gives {call.result!r}")
+        raise LineError(f"line {call.line}: check should give true or false, but gives {literal(call.result)}")
     return exchange(call)
 
 

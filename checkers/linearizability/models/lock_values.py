@@ -10,6 +10,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 #: The field that names the owner beyond doubt.
@@ -34,7 +35,8 @@ def doubt_owners(calls: Sequence[Call], reading: ReadContext) -> None:
     for same in shared:
         if (first := _first_intrusion(same)) is not None:
             reading.gaps.append(
-                f"line {first.line}: several processes use the lock as the owner {first.argument!r:.40}, so exclusion "
+                f"line {first.line}: several processes use the lock as the owner "
+                f"{literal(first.argument):.40}, so exclusion "
                 f"between them was not tested; {_IF_NAME}; if it names the owner, add --field value={OWNER}"
             )
             return
@@ -56,7 +58,7 @@ def doubt_unread_values(calls: Sequence[Call], reading: ReadContext) -> None:
         holds[lock] += 1 if call.f == "acquire" else -1
         if holds[lock] > 1:
             reading.gaps.append(
-                f"line {call.line}: {call.argument!r:.40} is acquired again without a release of that value; "
+                f"line {call.line}: {literal(call.argument):.40} is acquired again without a release of that value; "
                 f"{_IF_NAME}; if it means nothing, add --field value=ignore"
             )
             return

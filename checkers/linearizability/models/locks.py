@@ -19,6 +19,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.lock_values import OWNER, doubt_owners, doubt_unread_values, owner_of
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
 
 
@@ -60,12 +61,12 @@ class ReentrantLock(SequentialModel):
             held = "once" if times == 1 else f"{times} times"
             if operation.crashed:
                 return state
-            return Inconsistent(f"{who!r} acquired it though {owner!r} holds it, {held}")
+            return Inconsistent(f"{literal(who)} acquired it though {literal(owner)} holds it, {held}")
         if operation.f == "release":
             if owner == who and times > 0:
                 return (owner, times - 1) if times > 1 else None
-            holder = f"{owner!r} holds it" if times else "it is free"
-            return state if operation.crashed else Inconsistent(f"{who!r} released it though {holder}")
+            holder = f"{literal(owner)} holds it" if times else "it is free"
+            return state if operation.crashed else Inconsistent(f"{literal(who)} released it though {holder}")
         return unknown_function(operation, self.name)
 
 

@@ -20,6 +20,7 @@ from fencepost.checkers.linearizability.near_linear import offsets
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 
@@ -38,7 +39,7 @@ class Log(SequentialModel):
             if operation.result in (None, len(state)):
                 return (*state, operation.argument)
             return Inconsistent(
-                f"appended {operation.argument!r} at offset {operation.result} but the log's end is {len(state)}"
+                f"appended {literal(operation.argument)} at offset {operation.result} but the log's end is {len(state)}"
             )
         if operation.f == "read":
             offset = operation.argument
@@ -61,7 +62,7 @@ class Log(SequentialModel):
 
 
 def _describe(value: Any) -> str:
-    return "nothing" if value is None else repr(value)
+    return "nothing" if value is None else literal(value)
 
 
 def make(initial: Any = None) -> Log:
@@ -70,7 +71,7 @@ def make(initial: Any = None) -> Log:
 
 def _offset(call: Call, value: Any) -> int:
     if not isinstance(value, int) or isinstance(value, bool) or value < 0:
-        raise LineError(f"line {call.line}: {call.f} should have an offset of at least 0, but has {value!r}")
+        raise LineError(f"line {call.line}: {call.f} should have an offset of at least 0, but has {literal(value)}")
     return value
 
 

@@ -17,6 +17,7 @@ from fencepost.checkers.linearizability.models.reading import Reader, hashable, 
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 _READS, _WRITES = ("read", "r"), ("write", "w")
@@ -40,7 +41,9 @@ class MultiRegister(SequentialModel):
             if kind in _WRITES:
                 content[register] = value
             elif not operation.crashed and content.get(register) != value:
-                return Inconsistent(f"read {value!r} from {register!r}, which holds {content.get(register)!r}")
+                return Inconsistent(
+                    f"read {literal(value)} from {literal(register)}, which holds {literal(content.get(register))}"
+                )
         return tuple(sorted(content.items(), key=rank))
 
     def tells(self, operation: Operation) -> bool:
@@ -52,7 +55,9 @@ class MultiRegister(SequentialModel):
 
 def make(initial: Any = None) -> MultiRegister:
     if initial is not None and not isinstance(initial, dict):
-        raise ValueError(f"multi-register starts with a map of its registers to their values, not with {initial!r}")
+        raise ValueError(
+            f"multi-register starts with a map of its registers to their values, not with {literal(initial)}"
+        )
     return MultiRegister(initial=hashable(initial or {}))
 
 
@@ -61,11 +66,11 @@ def _txn(call: Call) -> Operation | None:
         return None
     steps = call.result if call.type == OK else call.argument
     if not isinstance(steps, list | tuple):
-        raise LineError(f"line {call.line}: the value of txn should be a list of steps, but is {steps!r}")
+        raise LineError(f"line {call.line}: the value of txn should be a list of steps, but is {literal(steps)}")
     for step in steps:
         if not isinstance(step, list | tuple) or len(step) != 3 or step[0] not in _READS + _WRITES:
             raise LineError(
-                f"line {call.line}: a step of txn should be [read or write, register, value], but is {step!r}"
+                f"line {call.line}: a step of txn should be [read or write, register, value], but is {literal(step)}"
             )
     return operation_of(call, steps)
 

@@ -20,6 +20,7 @@ from fencepost.checkers.linearizability.models.reading import Reader, command, h
 from fencepost.checkers.linearizability.near_linear import queue_order
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,11 +42,12 @@ class _OrderedContainer(SequentialModel):
     def _taken(state: tuple[Any, ...], operation: Operation, next_one: str) -> Step:
         took = operation.result
         if not state:
-            return state if took is None else Inconsistent(f"{operation.f} gave {took!r} but nothing is left")
+            return state if took is None else Inconsistent(f"{operation.f} gave {literal(took)} but nothing is left")
         if operation.crashed or took == state[0]:
             return state[1:]
         return Inconsistent(
-            f"{operation.f} gave {'nothing' if took is None else repr(took)} but the {next_one} is {state[0]!r}"
+            f"{operation.f} gave {'nothing' if took is None else literal(took)} but the {next_one} is "
+            f"{literal(state[0])}"
         )
 
 

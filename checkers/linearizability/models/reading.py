@@ -18,6 +18,7 @@ from fencepost.histories.foreign.names import normalize_name, synonyms
 from fencepost.histories.interpretation.completions import REPEATING
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.interpretation.pipeline import interpret_calls
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 from fencepost.histories.suggestions import function_advice, ignoring
 
@@ -151,7 +152,7 @@ def query(call: Call) -> Operation | None:
     invoked = call.argument
     if invoked and call.type == OK and call.key is None and invoked != call.result and call.f == "read":
         raise LineError(
-            f"line {call.line}: read takes no argument but has {invoked!r:.40}; if that names a key, give "
+            f"line {call.line}: read takes no argument but has {literal(invoked):.40}; if that names a key, give "
             "every operation a field key, or use --per-key or --model kv; otherwise "
             + ignoring("--field read.argument", "the argument means nothing")
         )
@@ -180,7 +181,7 @@ def pair_of(call: Call, meaning: str) -> tuple[Any, Any]:
     """Return the command's value as a pair. Raises HistoryError if it is not one; `meaning` describes the pair."""
     value = done(call)
     if not isinstance(value, list | tuple) or len(value) != 2:
-        raise LineError(f"line {call.line}: the value of {call.f} should be {meaning}, but is {value!r}")
+        raise LineError(f"line {call.line}: the value of {call.f} should be {meaning}, but is {literal(value)}")
     return value[0], value[1]
 
 

@@ -35,6 +35,7 @@ from fencepost.checkers.linearizability.near_linear import zones
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 from fencepost.histories.foreign.error_names import Meaning
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers, error_meaning
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
 
 
@@ -63,12 +64,12 @@ class Register(EffectModel):
 
     def refusal(self, state: Any, operation: Operation) -> str:
         if operation.f == "read":
-            return f"read {operation.result!r} but the register holds {state!r}"
+            return f"read {literal(operation.result)} but the register holds {literal(state)}"
         if operation.f != "cas" or not self.cas:
             return unknown_function(operation, self.name).reason
         if operation.result is False:
-            return f"cas failed though the register holds {state!r}"
-        return f"cas from {operation.argument[0]!r} but the register holds {state!r}"
+            return f"cas failed though the register holds {literal(state)}"
+        return f"cas from {literal(operation.argument[0])} but the register holds {literal(state)}"
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
         """Skip subclasses, because they may override `step`."""

@@ -17,6 +17,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 NAME = "s2-stream"
@@ -36,7 +37,7 @@ class Batch(NamedTuple):
     set_fencing_token: str | None = None
 
     def __repr__(self) -> str:
-        options = [f"{name}={value!r}" for name in _OPTIONAL if (value := getattr(self, name)) is not None]
+        options = [f"{name}={literal(value)}" for name in _OPTIONAL if (value := getattr(self, name)) is not None]
         return ", ".join([f"batch of {len(self.records)}", *options])
 
 
@@ -76,7 +77,9 @@ def _appended(tail: int, stream_hash: int, token: str | None, operation: Operati
         return (
             (tail, stream_hash, token)
             if operation.crashed
-            else Inconsistent(f"its condition does not hold: the tail is {tail} and the fencing token is {token!r}")
+            else Inconsistent(
+                f"its condition does not hold: the tail is {tail} and the fencing token is {literal(token)}"
+            )
         )
     if not operation.crashed and operation.result != end:
         return Inconsistent(f"returned the tail {operation.result} but it would be {end}")
@@ -111,7 +114,8 @@ def _number(call: Call, name: str) -> int | None:
     value = call.result.get(name) if isinstance(call.result, dict) else None
     if type(value) is not int:
         raise LineError(
-            f"line {call.line}: the result of {call.f} should have a whole number as {name}, but is {call.result!r:.60}"
+            f"line {call.line}: the result of {call.f} should have a whole number as {name}, but is "
+            f"{literal(call.result):.60}"
         )
     return value
 
@@ -132,7 +136,7 @@ def _append(call: Call) -> Operation | None:
         is_known = name in ("record_hashes", "num_records") or type(value) is _OPTIONAL.get(name)
         if not is_known and value is not None:
             raise LineError(
-                f"line {call.line}: an append cannot have {value!r:.40} as {name:.40}; it may have a "
+                f"line {call.line}: an append cannot have {literal(value):.40} as {name:.40}; it may have a "
                 "number as match_seq_num, and strings as fencing_token and set_fencing_token"
             )
     if call.type == FAIL:

@@ -15,6 +15,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, whole_numb
 from fencepost.checkers.linearizability.models.reading import Reader, done, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, Call
 
 
@@ -52,7 +53,7 @@ def _permits(call: Call) -> Operation | None:
         return None
     permits = 1 if done(call) is None else done(call)
     if not isinstance(permits, int) or isinstance(permits, bool) or permits < 1:
-        raise LineError(f"line {call.line}: {call.f} should have at least 1 permit, but has {permits!r}")
+        raise LineError(f"line {call.line}: {call.f} should have at least 1 permit, but has {literal(permits)}")
     return operation_of(call, permits)
 
 

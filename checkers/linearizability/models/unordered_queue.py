@@ -19,6 +19,7 @@ from fencepost.checkers.linearizability.models.nondeterministic import Nondeterm
 from fencepost.checkers.linearizability.models.reading import Reader, command, hashable, query
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +43,7 @@ class AnyOrder:
             return [state] if not state else Inconsistent(f"dequeue gave nothing but the queue holds {len(state)}")
         if operation.result in state:
             return [_without(state, operation.result)]
-        return Inconsistent(f"dequeue gave {operation.result!r} but it is not there")
+        return Inconsistent(f"dequeue gave {literal(operation.result)} but it is not there")
 
     def tells(self, operation: Operation) -> bool:
         return operation.f == "dequeue" and not operation.crashed

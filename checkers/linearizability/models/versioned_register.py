@@ -31,6 +31,7 @@ from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import LineError
 from fencepost.histories.foreign.error_names import Meaning
 from fencepost.histories.interpretation.negative_answers import error_meaning
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 #: ZooKeeper's expected version that matches every version.
@@ -78,11 +79,13 @@ class VersionedRegister(SequentialModel):
         if result[0] not in (None, version):
             return Inconsistent(f"read version {result[0]} but the register is at version {version}")
         if result == (None, None) and held not in ((), (None,)):
-            return Inconsistent(f"read nothing but version {version} of the register holds {held[0]!r}")
+            return Inconsistent(f"read nothing but version {version} of the register holds {literal(held[0])}")
         if result[1] is None:
             return version, held
         if held not in ((), (result[1],)):
-            return Inconsistent(f"read {result[1]!r} but version {version} of the register holds {held[0]!r}")
+            return Inconsistent(
+                f"read {literal(result[1])} but version {version} of the register holds {literal(held[0])}"
+            )
         return version, (result[1],)
 
     @staticmethod
@@ -117,7 +120,7 @@ def version_in(call: Call, extra: dict[str, Any], name: str) -> int | None:
     """Return the version in the field `name`, or None. Raises HistoryError if it is not an integer."""
     version = extra.get(name)
     if version is not None and (not isinstance(version, int) or isinstance(version, bool)):
-        raise LineError(f"line {call.line}: {name} should be a whole number, but is {version!r}")
+        raise LineError(f"line {call.line}: {name} should be a whole number, but is {literal(version)}")
     return version
 
 

@@ -18,6 +18,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of, refused_as
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 NODE_EXISTS, NO_NODE, BAD_VERSION = "NodeExists", "NoNode", "BadVersion"
@@ -50,7 +51,7 @@ class Znode(SequentialModel):
         if operation.f == "set" and not refusal and operation.result not in (None, after[1]):
             return Inconsistent(f"set made version {operation.result} but {self._holds(state)}")
         if operation.f == "get" and not refusal and operation.result != state[:2]:
-            return Inconsistent(f"got {operation.result!r} but {self._holds(state)}")
+            return Inconsistent(f"got {literal(operation.result)} but {self._holds(state)}")
         return after
 
     @staticmethod
@@ -76,8 +77,8 @@ class Znode(SequentialModel):
         if state is None:
             return _ABSENT
         value, version, owner = state
-        owned = "" if owner is None else f", owned by session {owner!r}"
-        return f"the znode holds {value!r} at version {version}{owned}"
+        owned = "" if owner is None else f", owned by session {literal(owner)}"
+        return f"the znode holds {literal(value)} at version {version}{owned}"
 
     def tells(self, operation: Operation) -> bool:
         """Closing a session is always legal, so it tests nothing."""

@@ -28,6 +28,7 @@ from fencepost.checkers.linearizability.near_linear.blocks import (
 )
 from fencepost.checkers.linearizability.near_linear.ladder import Ladder
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
+from fencepost.histories.notation import literal
 
 NAME = "appends"
 
@@ -95,7 +96,7 @@ class _Strings:
                 self.values[here] = Value(here, self.puts[here])
                 break
             if not ends:
-                raise _RefutedError(f"{read.words()}, but {here!r} was never written", read)
+                raise _RefutedError(f"{read.words()}, but {literal(here)} was never written", read)
             appends = self.pieces[ends[0]]
             self.values[here] = Value(here, appends[0] if len(appends) == 1 else None)
             before = here[: -len(ends[0])]
@@ -108,14 +109,17 @@ class _Strings:
         if other is not after:
             operations = self.pieces[piece][0], self.pieces[other[len(before) :]][0]
             raise _RefutedError(
-                f"{operations[0].words()} and {operations[1].words()} both came directly after {before!r}", *operations
+                f"{operations[0].words()} and {operations[1].words()} both came directly after {literal(before)}",
+                *operations,
             )
         ends = self.ends.setdefault(piece, [])
         ends.append(after)
         if len(ends) > len(self.pieces[piece]):
             operation = self.pieces[piece][0]
             raise _RefutedError(
-                f"{operation.words()} came directly after {ends[0][: -len(piece)]!r} and after {before!r}", operation
+                f"{operation.words()} came directly after {literal(ends[0][: -len(piece)])} and after "
+                f"{literal(before)}",
+                operation,
             )
 
     def chains(self) -> Iterator[list[Value]]:

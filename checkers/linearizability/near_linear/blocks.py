@@ -17,6 +17,7 @@ from typing import Any
 
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome, out_of_order
+from fencepost.histories.notation import literal
 
 
 @dataclass(slots=True)
@@ -112,7 +113,7 @@ def _excluding(name: str, one: Block, other: Block) -> PartOutcome:
         f"{one.latest.call}, so the value of the first is older"
     )
     if one.initial:
-        first = f"{one.values[0].value!r} is the initial value"
+        first = f"{literal(one.values[0].value)} is the initial value"
         related = [other.earliest, one.latest]
     else:
         assert one.earliest is not None

@@ -17,6 +17,7 @@ from typing import Any
 
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome, out_of_order
+from fencepost.histories.notation import literal
 
 NAME = "set elements"
 
@@ -70,7 +71,7 @@ def _all_together(
         new = [element for element in read.result if element not in seen]
         unknown = next((element for element in new if element not in adds), None)
         if unknown is not None:
-            return _invalid(f"{read.words()} holds {unknown!r}, which was never added", read)
+            return _invalid(f"{read.words()} holds {literal(unknown)}, which was never added", read)
         if new or not groups:
             groups += [[add for element in new if (add := adds[element]) is not None], []]
             seen = held
@@ -85,9 +86,9 @@ def _all_together(
 
 def _missing(element: Any, before: Operation | None, read: Operation) -> PartOutcome:
     if before is None:
-        return _invalid(f"{read.words()} lacks {element!r}, which is an initial element", read)
+        return _invalid(f"{read.words()} lacks {literal(element)}, which is an initial element", read)
     return _invalid(
-        f"{before.words()} holds {element!r}, which {read.words()} lacks though it is not smaller: "
+        f"{before.words()} holds {literal(element)}, which {read.words()} lacks though it is not smaller: "
         "neither can be the earlier one",
         before,
         read,
@@ -97,12 +98,16 @@ def _missing(element: Any, before: Operation | None, read: Operation) -> PartOut
 def _out_of_time(earlier: Operation, later: Operation) -> PartOutcome:
     if earlier.f == "add":
         why = (
-            f"the read lacks {earlier.argument!r}"
+            f"the read lacks {literal(earlier.argument)}"
             if later.f == "read"
             else "a read holds the second element without the first"
         )
     else:
-        why = f"the read holds {later.argument!r}" if later.f == "add" else "the later read lacks an earlier element"
+        why = (
+            f"the read holds {literal(later.argument)}"
+            if later.f == "add"
+            else "the later read lacks an earlier element"
+        )
     return _invalid(
         f"{earlier.words()} returned at {earlier.ret}, before {later.words()} was called at {later.call}; but {why}",
         earlier,
@@ -128,7 +133,7 @@ def _one_by_one(
             related = [*present, *absent, *(operation for operation in (add, remove) if operation is not None)]
             related.sort(key=lambda operation: operation.call)
             return _invalid(
-                f"no order of the operations on {element!r} explains their results: "
+                f"no order of the operations on {literal(element)} explains their results: "
                 + ", ".join(
                     f"{operation.words()} from {operation.call} to {operation.ret}" for operation in related[:8]
                 ),

@@ -18,6 +18,7 @@ from typing import Any
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.near_linear.ladder import Contradiction, Ladder, UnplacedWrite, fill
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
+from fencepost.histories.notation import literal
 
 NAME = "offsets"
 
@@ -68,7 +69,7 @@ def _values(appends: dict[int, Operation], found: Iterable[Operation], initial: 
         offset = read.argument
         if offset < len(initial):
             if initial[offset] != read.result:
-                return _invalid(f"{read.words()}, but the log starts with {initial[offset]!r} there", read)
+                return _invalid(f"{read.words()}, but the log starts with {literal(initial[offset])} there", read)
             continue
         append = appends.get(offset)
         if append is not None and append.argument != read.result:

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
+from fencepost.histories.notation import literal
 
 NAME = "queue order"
 
@@ -79,7 +80,7 @@ def _element_by_element(
 ) -> PartOutcome | None:
     for element, dequeue in paced(dequeued.items(), spend):
         if element not in enqueued:
-            return _invalid(f"{dequeue.words()}, but {element!r} was never enqueued", dequeue)
+            return _invalid(f"{dequeue.words()}, but {literal(element)} was never enqueued", dequeue)
         enqueue = enqueued[element]
         if enqueue is not None and dequeue.ret is not None and dequeue.ret < enqueue.call:
             return _invalid(

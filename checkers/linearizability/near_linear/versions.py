@@ -24,6 +24,7 @@ from fencepost.checkers.linearizability.near_linear.ladder import (
     fill,
 )
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
+from fencepost.histories.notation import literal
 
 NAME = "versions"
 
@@ -92,7 +93,7 @@ class _Versions:
         held, by = self.values.setdefault(version, (value, operation))
         if held == value:
             return True
-        says = f"version {version} holds {held!r}" if by is None else by.words()
+        says = f"version {version} holds {literal(held)}" if by is None else by.words()
         related = (operation,) if by is None else (by, operation)
         return _invalid(f"{operation.words()} contradicts {says}: a version has one value", *related)
 

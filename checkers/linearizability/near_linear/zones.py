@@ -25,6 +25,7 @@ from fencepost.checkers.linearizability.near_linear.blocks import (
 )
 from fencepost.checkers.linearizability.near_linear.ladder import Ladder, avoiding
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
+from fencepost.histories.notation import literal
 
 NAME = "zones"
 
@@ -74,7 +75,7 @@ def _attribute(
     for read in reads:
         seen = values.get(read.result)
         if seen is None:
-            return _invalid(f"{read.words()}, but {read.result!r} was never written", read)
+            return _invalid(f"{read.words()}, but {literal(read.result)} was never written", read)
         seen.reads.append(read)
     crashed = []
     for swap in swaps:
@@ -103,10 +104,10 @@ def _replace(values: dict[Any, Value], swap: Operation) -> PartOutcome | None:
     expected = swap.argument[0]
     seen = values.get(expected)
     if seen is None:
-        return _invalid(f"{swap.words()} took effect, but {expected!r} was never written", swap)
+        return _invalid(f"{swap.words()} took effect, but {literal(expected)} was never written", swap)
     if seen.replaced_by is not None:
         return _invalid(
-            f"{seen.replaced_by.words()} and {swap.words()} both replaced {expected!r}, which was written once",
+            f"{seen.replaced_by.words()} and {swap.words()} both replaced {literal(expected)}, which was written once",
             seen.replaced_by,
             swap,
         )

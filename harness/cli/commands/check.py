@@ -22,6 +22,7 @@ from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.foreign.names import NameMapping, mapping_of
 
+_LEVEL = Name("level", completion.levels, "serializable")
 _MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
 
 
@@ -33,13 +34,14 @@ _MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
 @shared.STORE_OF_RUN
 @Option("--model", Name("name", completion.contracts, "register"), "Check against this model (see --models).")
 @Option("--models", FLAG, "List the models.")
+@Option("--level", _LEVEL, "The isolation level of transactions; by default strict-serializable.", multiple=True)
 @Option("--per-key/--whole per_key", FLAG, "Read values as [key value] and check each key, or not.", default=None)
 @Option("--initial", Text("JSON"), "The object's initial value, such as 0 or '{\"x\": 0}'.")
 @Option("--only", Text("F,F"), "Keep only these functions.")
 @declared(*shared.HISTORY_FORMAT)
 @Option("--timeout", TIME, "Time limit; beyond it the verdict is unknown.", "60s")
 @Option("--memory", SIZE, "Memory limit; beyond it the verdict is unknown.", "2GiB")
-@Option("--option", _MODEL_OPTION, "A model's option, such as consistency_models=serializable.", multiple=True)
+@Option("--option", _MODEL_OPTION, "A model's option, such as exact=no.", multiple=True)
 @Option("--engine", Choice(["auto", "pure", "compiled"]), "The search engine.", "auto")
 @Option("--explain", FLAG, "Print the full counterexample.")
 @Option("--report", PATH, "Write an HTML page that shows the history and its violations.")
@@ -50,6 +52,7 @@ def check(history: Path | None, report: Path | None, as_json: bool, junit: Path 
     \b
     fencepost check store/kraft-7
     fencepost check history.edn --model cas-register --initial 0
+    fencepost check history.edn --model list-append --level serializable
     zcat history.jsonl.gz | fencepost check - --model kv --timeout 5m
 
     Without --model, all of Fencepost's checkers check a stored run (by default the latest). With --model, the history
@@ -122,6 +125,7 @@ def _check_against_model(
             history,
             options["model"],
             format=options["format"],
+            level=options["level"],
             per_key=options["per_key"],
             initial=_initial(options["initial"]),
             only=[f for f in (options["only"] or "").split(",") if f],

@@ -3,7 +3,7 @@
 These formats hold sessions of transactions on registers. Check them with `--model rw-register` and a level. The tools
 that write them include session order in every level, so their "snapshot isolation" is:
 
-    fencepost check history.txt --model rw-register --option consistency_models=strong-session-snapshot-isolation
+    fencepost check history.txt --model rw-register --level strong-session-snapshot-isolation
 
 They have no times. With several sessions, a level that needs real-time order gives `unknown` instead of `valid`.
 `fencepost convert` writes the transactions one after another, each line with `real-time` false. Fencepost respects that

@@ -20,6 +20,7 @@ from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.source import Lines, is_comment
 from fencepost.histories.formats.transactions.sessions import READ, WRITE, Step, Transaction, operations_of
+from fencepost.histories.notation import literal
 
 _JSON = re.compile(
     r'(?:\[|\{.*?"data"\s*:\s*\[)(?:\s*\[\s*\]\s*,)*\s*\[\s*\{\s*"(?:events|committed|success)"\s*:', re.DOTALL
@@ -68,7 +69,7 @@ def _from_json(lines: Lines) -> Iterator[Transaction]:
     for number, (line, session) in enumerate(sessions, 1):
         lines.pace()
         if not isinstance(session, list):
-            raise lines.error(f"session {number} is {session!r:.40}, not a list of transactions", line)
+            raise lines.error(f"session {number} is {literal(session):.40}, not a list of transactions", line)
         for place, transaction in enumerate(session, 1):
             try:
                 yield from transactions_of(number, *_transaction(transaction), line)
@@ -84,7 +85,7 @@ def _transaction(data: Any) -> tuple[list[tuple[Step, bool]], bool]:
             "success": bool(is_committed),
         }:
             return [*map(_event, events)], is_committed
-    raise ValueError(f'it needs "events" (a list) and "committed" (true or false), but is {data!r:.60}')
+    raise ValueError(f'it needs "events" (a list) and "committed" (true or false), but is {literal(data):.60}')
 
 
 def _event(data: Any) -> tuple[Step, bool]:
@@ -101,7 +102,9 @@ def _event(data: Any) -> tuple[Step, bool]:
             if kind in _KINDS and isinstance(fields, dict) and fields.keys() == {"variable", "version"}:
                 step = [_KINDS[kind], fields["variable"], fields["version"]]
     if not step or type(step[1]) not in (int, str) or not (type(step[2]) is int or step[::2] == [READ, None]):
-        raise ValueError(f"{data!r:.60} is not a Read or a Write with a variable and a whole number as its version")
+        raise ValueError(
+            f"{literal(data):.60} is not a Read or a Write with a variable and a whole number as its version"
+        )
     return step, has_succeeded
 
 

@@ -145,7 +145,7 @@ EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
             ("contains", 2, False),
         ],
         [("add", 1, None), ("read", None, (2,))],
-        "read (2,) but the set holds (1, 2)",
+        "read [2] but the set holds [1, 2]",
     ),
     "fifo-queue": (
         [3],
@@ -607,12 +607,12 @@ def test_every_model_reads_its_own_operations() -> None:
             [("invoke", "read", None), ("ok", "read", 3)],
             "line 1: read should give the set's elements, but gives 3",
         ),
-        ("log", [("invoke", "read", None)], "line 1: read should have an offset of at least 0, but has None"),
+        ("log", [("invoke", "read", None)], "line 1: read should have an offset of at least 0, but has null"),
         ("leader-lock", [("invoke", "acquire", None), ("ok", "acquire", "x")], "line 1: acquire should give a token"),
         (
             "leader-lock",
             [("invoke", "release", None)],
-            "line 1: release should name a token, a whole number, but has None",
+            "line 1: release should name a token, a whole number, but has null",
         ),
         ("leader-lock", [("invoke", "check", 1), ("ok", "check", 1)], "line 1: check should give true or false"),
     ],

@@ -35,7 +35,7 @@ def path(tmp_path: Path) -> Path:
         ([op("write", [1, 5]), op("write", [2, 6]), op("read", [1, None], [1, 5])], "valid", "key by key"),
         ([op("cas", [1, [None, 5]]), op("cas", [2, [None, 6]]), op("write", [1, 7])], "valid", "key by key"),
         ([WRITE], "unknown", "no answer could have contradicted the model"),
-        ([WRITE, op("read")], "invalid", "read None but the register holds"),
+        ([WRITE, op("read")], "invalid", "read null but the register holds"),
         ([op("write", 5, type_="fail"), op("read")], "unknown", "no read saw any write"),
         ([WRITE, op("read", type_="info")], "unknown", "no read ever returned"),
         ([op("read", type_="fail")], "unknown", "no operation ever returned"),

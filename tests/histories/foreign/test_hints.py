@@ -77,5 +77,5 @@ def test_a_process_under_another_name_is_suggested(tmp_path: Path):
     ],
 )
 def test_a_level_given_as_the_model_points_to_the_option(name, level):
-    with pytest.raises(InputError, match=f"use --model rw-register .* --option consistency_models={level}(;|$)"):
+    with pytest.raises(InputError, match=f"use --model rw-register .* --level {level}(;|$)"):
         check_history("h", name)

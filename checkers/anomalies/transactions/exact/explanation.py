@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.checkers.anomalies.report import Anomaly
+from fencepost.checkers.anomalies.report import CONTRADICTION, Anomaly
 from fencepost.checkers.anomalies.transactions.consistency import NO_PREFIX_ORDER, NO_SERIAL_ORDER, NO_SNAPSHOT_ORDER
 from fencepost.checkers.anomalies.transactions.exact.choices import choices_on
 from fencepost.checkers.anomalies.transactions.exact.precedence import (
@@ -18,6 +18,7 @@ from fencepost.checkers.anomalies.transactions.transaction import READ, shown
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.escaping import printable
 from fencepost.histories.event import OK
+from fencepost.histories.notation import key_name, literal
 
 _HEADLINES = {
     NO_SERIAL_ORDER: "have no serial order",
@@ -77,7 +78,7 @@ class _Explanation:
                 f"  Yet {self._read_words(inference.reader, order.key)}, the version of {second}, not of {first}."
             )
         elif self._graph.first_write(order.first) == inference.path[0].tail != self._graph.commit(order.first):
-            self._lines.append(f"  Both wrote {order.key}, so one committed before the other started.")
+            self._lines.append(f"  Both wrote {key_name(order.key)}, so one committed before the other started.")
         return {**self._order_data(order), "steps": steps}
 
     def _case(self, number: int, cycle: list[Edge]) -> dict[str, Any]:
@@ -87,12 +88,12 @@ class _Explanation:
 
     def _cycle(self, cycle: list[Edge]) -> list[dict[str, Any]]:
         steps = self._path(cycle)
-        self._lines[-1] = self._lines[-1][:-1] + ": a contradiction."
+        self._lines[-1] = self._lines[-1][:-1] + CONTRADICTION
         return steps
 
     def _order_words(self, order: WriteOrder) -> str:
         wrote = "appended to" if self._lists else "wrote"
-        return f"{self._names[order.first]} {wrote} {order.key} before {self._names[order.second]} did"
+        return f"{self._names[order.first]} {wrote} {key_name(order.key)} before {self._names[order.second]} did"
 
     def _order_data(self, order: WriteOrder) -> dict[str, Any]:
         return {
@@ -137,7 +138,11 @@ class _Explanation:
             return self._overwritten(edge.reason, before)
         if edge.reason == READ_FROM:
             key = next(key for key, source in self._problem.sources[after].items() if source == before)
-            wrote = f"with {written[before][key]!r}, which {first} appended" if self._lists else f"which {first} wrote"
+            wrote = (
+                f"with {literal(written[before][key])}, which {first} appended"
+                if self._lists
+                else f"which {first} wrote"
+            )
             return READ_FROM, f"{self._read_words(after, key)}, {wrote}", (key, written[before][key], None)
         why = f"{first} completed before {second} was invoked"
         if edge.reason == SESSION:
@@ -153,13 +158,14 @@ class _Explanation:
         if before == order.first:
             value = self._problem.written[before][key]
             why = (
-                f"{second} appended {following!r} to {key} after {self._names[before]} had appended {value!r}"
+                f"{second} appended {literal(following)} to {key_name(key)} after {self._names[before]} "
+                f"had appended {literal(value)}"
                 if (self._lists)
-                else f"{second} overwrote {key} = {shown(value)} with {shown(following)}"
+                else f"{second} overwrote {key_name(key)} = {shown(value)} with {shown(following)}"
             )
             return "ww", why + given, (key, value, following)
         change = (
-            f"without {following!r}, which {second} appended"
+            f"without {literal(following)}, which {second} appended"
             if self._lists
             else (f"which {second} overwrote with {shown(following)}{given}")
         )
@@ -171,4 +177,4 @@ class _Explanation:
         )
 
     def _read_words(self, reader: int, key: Any) -> str:
-        return f"{self._names[reader]} read {key} = {shown(self._read(reader, key))}"
+        return f"{self._names[reader]} read {key_name(key)} = {shown(self._read(reader, key))}"

@@ -5,7 +5,7 @@ from itertools import zip_longest
 from typing import Any
 
 from fencepost.checkers.linearizability.models.etcd_requests.messages import Answer, Found, KeyValue, TxnResult
-from fencepost.histories.notation import written
+from fencepost.histories.notation import literal
 
 
 def difference(got: Answer, due: Answer) -> str | None:
@@ -49,4 +49,4 @@ def _of_keys(prefix: str, kvs: Sequence[KeyValue], total: int | None, due: Found
 
 def _field(name: str, got: object, due: object) -> Iterator[str]:
     if got != due and got is not None and due is not None:
-        yield f"{name} is {written(got)}, but should be {written(due)}"
+        yield f"{name} is {literal(got)}, but should be {literal(due)}"

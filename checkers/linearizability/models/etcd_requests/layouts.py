@@ -25,7 +25,7 @@ from fencepost.checkers.linearizability.models.etcd_requests.messages import (
 from fencepost.checkers.linearizability.models.reading import hashable, operation_of
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.errors import LineError
-from fencepost.histories.notation import written
+from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, OK, Call
 
 REQUESTS = ("range", "txn", "leasegrant", "leaserevoke", "defragment", "compact")
@@ -61,7 +61,7 @@ def value_of(given: Any) -> Hashable:
 
 def _checked(name: str, value: Any, kind: type[T]) -> T:
     if type(value) is not kind:
-        raise _Malformed(f"{name} is {written(value):.40}, not {_KIND_WORDS[kind]}")
+        raise _Malformed(f"{name} is {literal(value):.40}, not {_KIND_WORDS[kind]}")
     return value
 
 

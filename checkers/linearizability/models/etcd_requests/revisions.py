@@ -73,7 +73,10 @@ def use_revisions(operations: Recorded, reading: ReadContext) -> None:
     # Each needs a write of its own, so no more of them can be reached than there are operations.
     others = islice((one for one in range(2, last + 1) if one not in made), len(operations))
     unexplained: dict[int, dict[Change, None]] = {revision: {} for revision in others}
-    for change in (*watched, *_read_changes(results)):
+    # A wrong read would rule out the right write, and another operation would be blamed. So watches come first.
+    in_watches = {change.revision for change in watched}
+    only_read = [change for change in _read_changes(results) if change.revision not in in_watches]
+    for change in (*watched, *only_read):
         if change.revision in unexplained:
             unexplained[change.revision][change] = None
     kept = []

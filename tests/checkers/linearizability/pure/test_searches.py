@@ -272,5 +272,5 @@ def test_a_wrong_overwrites_hint_is_reported() -> None:
             return operation.f in ("write", "cas")
 
     history = [Operation(0, 1, "write", 2), Operation(0, 2, "cas", (0, 1), True)]
-    with pytest.raises(ValueError, match=r"hinted-register calls cas\(\(0, 1\)\) -> True overwriting, but in state"):
+    with pytest.raises(ValueError, match=r"hinted-register calls cas\(\[0, 1\]\) -> true overwriting, but in state"):
         linearizable(history, Wrong(), engine="pure")
