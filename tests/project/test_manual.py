@@ -12,6 +12,7 @@ from docs.generate.markdown import from_docstring
 from docs.recording import svg_of
 from docs.take_pictures import RECORDED, RECORDING
 from docs.transcripts import Step, follow, renew
+from fencepost.checkers.core.gaps import GapKind
 
 PAGES = sorted((ROOT / "docs").rglob("*.md"))
 
@@ -77,3 +78,10 @@ def test_the_readme_shows_the_command_that_was_recorded() -> None:
 def test_the_arguments_of_a_docstring_become_a_list() -> None:
     docstring = "Run.\n\n    seed: a number. a, b: two\n    names.\n    Raises InputError.\n    "
     assert from_docstring(docstring) == "Run.\n\n- `seed`: a number.\n- `a`, `b`: two\nnames.\n\nRaises InputError."
+
+
+def test_the_page_about_unknown_has_each_kind_of_gap_and_quotes_real_messages() -> None:
+    page = (ROOT / "docs" / "how-to" / "unknown.md").read_text(encoding="utf-8")
+    assert set(re.findall(r"^## `([\w-]+)`", page, re.M)) == {kind.reported for kind in GapKind}
+    source = "".join(path.read_text("utf-8") for top in ("checkers", "harness") for path in (ROOT / top).rglob("*.py"))
+    assert [quote for quote in re.findall(r'"([^"]+)"', page) if quote not in source] == []
