@@ -20,6 +20,7 @@ from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.vocabulary import QuietEnd
 
 
 class Target(Enum):
@@ -137,6 +138,7 @@ class BaseChecker(Consumer):
         cause: Cause = NO_CAUSE,
         records: Iterable[str] = (),
         is_on_one_branch: bool = False,
+        decisive: Event | None = None,
     ) -> None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or an expected loss.
 
@@ -144,6 +146,7 @@ class BaseChecker(Consumer):
         node, key: what it is about; by default the event's.
         records: as in `Violation`.
         is_on_one_branch: as in `Finding`.
+        decisive: the event that the violation points at, if `event` only marks when it was noticed.
         Raises ValueError if the rule is not in `rules`.
         """
         checks = self.checks_of(rule)
@@ -160,7 +163,13 @@ class BaseChecker(Consumer):
         if self._kept[kind] > KEPT_PER_RULE:
             return
         message = _sentences(decision.before, message, cause.explanation, decision.after)
-        place = event.time_us, event.node if node is None else node, event.key if key is None else key
+        if decisive is None:
+            node, key = event.node if node is None else node, event.key if key is None else key
+        else:
+            # The final state is evidence. Any other event that only marks the time is about something else.
+            unrelated = () if isinstance(event, QuietEnd) else (event.index,)
+            events = (*(index for index in events if index not in (*unrelated, decisive.index)), decisive.index)
+        place = event.time_us, node, key
         if decision.reason is None:
             flaw = cause.explanation if cause.is_flaw else ""
             self.violations.append(Violation(rule.name, message, events, *place, tuple(records), flaw=flaw))

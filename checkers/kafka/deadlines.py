@@ -210,7 +210,8 @@ class DeadlineChecker(BaseChecker):
         )
         node = None if clock.node == NO_NODE else clock.node
         shown = (clock.start.index,) if clock.start.node == clock.node else ()
-        self.report(deadline.rule, message, event, shown, node, key or None)
+        change = self.state.last_change(key, event.index) if key and clock.start.key != key else None
+        self.report(deadline.rule, message, event, shown, node, key or None, decisive=change or clock.start)
 
 
 class RecoveryChecker(BaseChecker):
@@ -238,7 +239,8 @@ class RecoveryChecker(BaseChecker):
             f"At the end of the recovery period ({seconds(faults.end.time_us)}), {what}. {ended} had ended at "
             f"{seconds(faults.heal.time_us)}"
         )
-        self.report(rule, message, faults.end, others, node, key, cause=cause)
+        change = None if key is None else self.state.last_change(key, faults.end.index)
+        self.report(rule, message, faults.end, others, node, key, cause=cause, decisive=change)
 
 
 def has_known_timing(header: Header) -> bool:

@@ -102,6 +102,21 @@ class SharedState:
         applied = self.timeline.all(ev.MetadataApplied)
         return bool(applied) and max(applied, key=lambda one: (one.end_offset, one.role != "broker")).role == "broker"
 
+    def last_change(self, key: str, before: int) -> Event | None:
+        """Return the last change of a partition, a group or a transactional id before the event with this index.
+
+        A violation about something that did not happen points at it. Without a change, it is the last operation.
+        """
+        topic, _, index = key.rpartition("-")
+        places = [(topic_id, int(index)) for topic_id in self.metadata.ids_of(topic) if index.isdecimal()]
+        committed = (
+            event
+            for event in self.timeline.earlier(before, ev.MetadataApplied)
+            if any((fields.get("topic_id"), fields.get("partition")) in places for _, _, fields in event.records)
+        )
+        changes: list[Event | None] = [next(committed, None), self.timeline.last(before, *_CHANGES, key=key)]
+        return max(filter(None, changes), default=None) or self.timeline.last(before, ev.KafkaOperation, key=key)
+
     def may_be_migrating(self, broker: int) -> bool:
         """Whether a broker may run in ZooKeeper mode with the migration enabled, or has left it in a rollback."""
         if self.metadata.is_migrated:
@@ -142,6 +157,7 @@ class _Removed:
         raise LookupError(self._message)
 
 
+_CHANGES = (ev.LogPosition, ev.ReplicaStopped, ev.IsrEvent, ev.CoordinatorEvent, ev.ConsumerEvent)
 _PARTS = (
     "branches",
     "metadata",

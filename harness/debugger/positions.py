@@ -6,7 +6,9 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from fencepost.harness.analysis.causes import Causes
+from fencepost.harness.analysis.causes.messages import is_for_zookeeper
 from fencepost.harness.analysis.causes.trace import Message
+from fencepost.harness.analysis.kafka_names import api_of
 from fencepost.harness.analysis.sentences import event_sentence, message_sentence
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.histories import vocabulary as ev
@@ -103,9 +105,12 @@ class Positions:
         return not words or has_words(self.message_words(self.arrivals[number]), words)
 
     def message_words(self, message: Message) -> str:
-        """Describe a message with its sender and receiver."""
-        names = self.past.names
-        return f"{names(message.source)} -> {names(message.destination)}  {message_sentence(message.content)}"
+        """Describe a message with its sender and receiver, and with Kafka's name if the model has another."""
+        names, words = self.past.names, message_sentence(message.content)
+        api = api_of((message.answers or message).content)
+        if api not in type(message.content).__name__ and not is_for_zookeeper(message):
+            words = f"{api}{'Request' if message.answers is None else 'Response'} as {words}"
+        return f"{names(message.source)} -> {names(message.destination)}  {words}"
 
 
 def has_words(text: str, words: Sequence[str]) -> bool:

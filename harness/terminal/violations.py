@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from fencepost.harness.analysis.causes.steps import HANDLING
+from fencepost.harness.analysis.causes.steps import ACTED_ON, HANDLING
 from fencepost.harness.analysis.sentences import plain_message
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.screen import Row, Screen
@@ -60,9 +60,11 @@ def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
         else:
             rank, first_rank = Rank.FAULT_STEP if step["kind"] == "fault" else Rank.STEP, Rank.STEP_REMARK
         row = screen.listed("because", [f"{number}. {step['words']}"], rank, hang=3)
-        first = next((remark for remark in step["remarks"] if not remark.startswith(HANDLING)), None)
+        first = next((remark for remark in step["remarks"] if not remark.startswith((HANDLING, ACTED_ON))), None)
         for remark in step["remarks"]:
             rank = first_rank if remark is first else Rank.STEP_REMARK
+            if remark.startswith(ACTED_ON) and step in (*mistakes[-1:], steps[-1]):
+                rank = Rank.LAST_MISTAKE_REMARK
             screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
 
 

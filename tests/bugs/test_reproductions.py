@@ -7,6 +7,7 @@ import pytest
 from command_line import Command, in_process
 from declared_fields import differences
 from locations import ROOT
+from violation_subjects import concerns
 
 from fencepost.harness.runs.run import RunResult, run
 from fencepost.harness.schedules.bug_reproductions import FOLDER, bug_reproduction
@@ -37,6 +38,8 @@ def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
     assert all((reproduction.trigger, reproduction.versions, reproduction.fix))
     with_bug = run(reproduction.run)
     assert broken(with_bug) & set(all_bugs()[bug_id].rules)
+    violations = [violation for one in with_bug.results for violation in one.violations]
+    assert [one for one in violations if not concerns(with_bug.events[one.events[-1]], one)] == []
     assert differences(with_bug.events) == []
     without_bug = run(reproduction.run_without_bug)
     assert broken(without_bug) == set()

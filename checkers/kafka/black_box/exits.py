@@ -24,7 +24,7 @@ from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
 
 UNEXPLAINED_EXIT = Rule(
-    "NoUnexplainedExit", "A server exits only if a fault makes it.", "Jepsen", (*KAFKA_MODES, ENSEMBLE), assumes=()
+    "NoUnexplainedExit", "A server exits only if a fault makes it.", "Jepsen", (*KAFKA_MODES, ENSEMBLE)
 )
 
 _STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY

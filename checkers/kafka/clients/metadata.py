@@ -181,6 +181,9 @@ class ClientMetadata(BaseChecker):
             appends.append(
                 Operation(call.time_us, ret.time_us, "append", record.description, len(appends), call.process)
             )
+            if record.f == "delete-topic" and topic_id in self._names and topic_id not in created_us:
+                # No client has created the topic, so a broker has.
+                names.setdefault(record.key, []).append(Operation(0, record.committed.time_us, "create", topic_id))
             if record.f != "alter-config":
                 created_us.setdefault(topic_id, call.time_us)
                 change = Operation(call.time_us, ret.time_us, record.f.partition("-")[0], topic_id, None, call.process)
@@ -230,7 +233,7 @@ class ClientMetadata(BaseChecker):
         if not self.is_new(what, description, operation.call):
             return
         events = [
-            event.index
+            event
             for writes in self._writes.values()
             for write in writes
             for event in (write.invocation, write.completion)
@@ -244,7 +247,9 @@ class ClientMetadata(BaseChecker):
             f"The clients' metadata writes are not consistent with {what}. The operation {description} "
             f"by process {operation.process} cannot be linearized: {reasons}",
             end,
-            events,
+            [event.index for event in events],
+            key=events[-1].key if events else None,
+            decisive=max(events, default=None),
             is_on_one_branch=self.state.branches.may_have_forgotten,
         )
 

@@ -263,8 +263,8 @@ class ClientOffsets(BaseChecker):
             for event in (accepted.call, accepted.observed, accepted.ret)
             if event is not None
         ]
-        indexes = [
-            event.index
+        own = [
+            event
             for event in events
             if event.process == operation.process and event.time_us in (operation.call, operation.ret)
         ]
@@ -274,8 +274,9 @@ class ClientOffsets(BaseChecker):
             f"The {what} in group {group} are not linearizable in coordinator epoch {epoch}. The operation "
             f"{operation.words()} by process {operation.process} fits no order: {reasons}",
             end,
-            indexes,
+            [event.index for event in own],
             key=group,
+            decisive=max(own, default=None) or self.state.last_change(group, end.index + 1),
         )
 
 

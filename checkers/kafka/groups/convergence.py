@@ -353,7 +353,8 @@ class Convergence(ConsumerChecker):
             f"{seconds(heal.time_us)}. {quiet if is_quiet else 'The group has kept changing since then'}"
         )
         last = [one.index for each in self.consumers_of(name) for one in (each.state, each.rebalanced) if one]
-        self.report(CONVERGES, message, event, (group.changed.index, *last), key=name, cause=cause)
+        change = self.state.last_change(name, event.index + 1)
+        self.report(CONVERGES, message, event, (group.changed.index, *last), key=name, cause=cause, decisive=change)
 
     def _cause(self, name: str) -> Cause:
         """A coordinator that has forgotten a change of a joined member does not send that member its state again."""

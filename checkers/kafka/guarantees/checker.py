@@ -21,6 +21,7 @@ from fencepost.checkers.kafka.guarantees.simulation import SimulationReader
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
@@ -93,6 +94,14 @@ class Guarantees(BaseChecker):
             f"--allow duplicates:{topic}"
         )
 
+    def _decisive(self, damage: Damage) -> Event | None:
+        """A broker's log is read at the end of the run. A finding in it points at the last of its own events."""
+        if damage.event.key == damage.key or self.header.application is not None:
+            return None
+        own = self.state.timeline.earlier(damage.event.index, ev.KeyedObservation, ev.KeyedOperation, key=damage.key)
+        is_read = isinstance(damage.event, ev.Poll | ev.Txn)
+        return None if is_read else next((event for event in own if event.index in damage.others), None)
+
     def found(self, rule: Rule, damage: Damage | None) -> None:
         """Report a finding, unless another log has shown the same."""
         message = "" if damage is None else f"{damage.what}. {damage.blame}"
@@ -106,6 +115,7 @@ class Guarantees(BaseChecker):
                 damage.key,
                 cause=damage.cause,
                 records=damage.records,
+                decisive=self._decisive(damage),
             )
 
 

@@ -128,7 +128,7 @@ class NamedState(BaseChecker):
                     self.withdraw(EXISTS, reason)
                 elif self.is_new(name, node):
                     message = f"At {seconds(end.time_us)} broker {node} {lack} {key_of(name)}, but {_named(state)}"
-                    self.report(EXISTS, message, end, (self._versions[name][-1][1].index,), node, key_of(name))
+                    self.report(EXISTS, message, end, node=node, key=key_of(name), decisive=self._versions[name][-1][1])
 
     def _has_log(self, name: str, node: int, broker: final_state.Broker) -> bool:
         """Whether the broker's process has opened the log and still has it. Only KRaft brokers list their files."""

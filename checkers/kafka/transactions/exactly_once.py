@@ -104,6 +104,7 @@ class ExactlyOnce(TransactionChecker):
                     (*first.writer.events, *others[0].writer.events),
                     key=partition,
                     cause=self._cause(position, *writers, shown_by=both_read),
+                    decisive=writers[1].completion,
                 )
         self.compared(EXACTLY_ONCE, len(outputs))
         self._check_aborted_inputs(group, outputs)

@@ -121,7 +121,8 @@ class AfterFaults(TransactionChecker):
         elif is_unseen and failed and cause.reason is None:
             self.gap(f"{message}. The history does not show whether its coordinator needs the failed brokers {failed}")
         else:
-            self.report(rule, message, event, others, key=key, cause=cause)
+            change = None if event.key == key else self.state.last_change(key, event.index)
+            self.report(rule, message, event, others, key=key, cause=cause, decisive=change)
 
 
 class TransactionProgress(AfterFaults):

@@ -255,7 +255,7 @@ class TransactionTimeouts(AfterFaults):
         )
         end, shown = self.state.faults.end or record.event, [one.event.index for one in (first, state) if one]
         cause = self.cause_in([partition.key], [key], first.event)
-        self.report(HANGING, message, end, shown, key=partition.key, cause=cause)
+        self.report(HANGING, message, end, shown, key=partition.key, cause=cause, decisive=first.event)
 
 
 def _pending_until_us(state: State, following: ev.TxnStateWritten) -> int:

@@ -8,6 +8,7 @@ from itertools import takewhile
 from typing import Any
 
 from fencepost.harness.analysis.causes import messages
+from fencepost.harness.analysis.causes.consensus import Action, ConsensusMessages
 from fencepost.harness.analysis.causes.messages import error_of, is_control, is_for_zookeeper, is_late, is_steady
 from fencepost.harness.analysis.causes.trace import Message, Trace
 from fencepost.harness.analysis.facts.controllers import deposed
@@ -32,6 +33,7 @@ class Exchanges:
     def __init__(self, past: Past, trace: Trace) -> None:
         self._past = past
         self._trace = trace
+        self._consensus = ConsensusMessages(past, trace)
         ensemble = past.header.zookeepers
         self._responses: dict[int, Message] = {}
         #: ZooKeeper's requests and replies travel in a stream, and are paired by their xid.
@@ -98,6 +100,12 @@ class Exchanges:
             return named[0]
         is_only = all(one is message or is_steady(one) for one in waiting)
         return message if is_only and (not is_steady(message) or len(waiting) <= 1) else None
+
+    def acted_on(self, event: Event | None) -> Message | None:
+        """Return the message of Raft or Zab that made a member of the quorum or the ensemble record this event."""
+        if isinstance(event, Action) and event.index < self._trace.event_count:
+            return self._consensus.behind(event)
+        return None
 
     def _signature(self, request: Message) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
         response = self.response(request)

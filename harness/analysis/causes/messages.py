@@ -7,6 +7,9 @@ from typing import Any
 
 from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.sentences import brief
+from fencepost.model.protocol import raft
+from fencepost.model.zookeeper import zab
+from fencepost.model.zookeeper.transactions import epoch_of
 
 #: A message that is read later than this after it was sent is late. Without a fault it takes less than 1 ms.
 LATE_US = 50_000
@@ -76,6 +79,11 @@ def words_of(message: Message, topics: Collection[str]) -> str:
 
 def details_of(message: Message, topics: Collection[str]) -> str:
     """Return the fields that `words_of` puts after the name: " (offset 3)", or nothing."""
+    if is_consensus(message):
+        zxid = getattr(getattr(message.content, "transaction", message.content), "zxid", None)
+        if zxid is not None:
+            kind = f"{message.content.kind}, " if isinstance(message.content, zab.SyncBegin) else ""
+            return f" ({kind}zxid {zxid:#x} of epoch {epoch_of(zxid)})"
     shown: dict[str, str] = {}
     facts = list(leaves(message.content, topics or None))
     for name, fact in [leaf for leaf in facts if leaf[0] == "arguments"] or facts:
@@ -106,6 +114,11 @@ def creates_topic(message: Message) -> bool:
 def is_for_zookeeper(message: Message) -> bool:
     """Return whether a message is a request to ZooKeeper or its reply."""
     return hasattr(message.content, "xid")
+
+
+def is_consensus(message: Message) -> bool:
+    """Return whether a message is one of Raft or Zab."""
+    return type(message.content).__module__ in (raft.__name__, zab.__name__)
 
 
 def claims_partitions(message: Message) -> bool:

@@ -6,7 +6,15 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.analysis.causes.candidates import Candidate, notable, weight_of
 from fencepost.harness.analysis.causes.exchanges import Exchanges
-from fencepost.harness.analysis.causes.messages import details_of, error_of, is_late, is_steady, name_of, words_of
+from fencepost.harness.analysis.causes.messages import (
+    details_of,
+    error_of,
+    is_consensus,
+    is_late,
+    is_steady,
+    name_of,
+    words_of,
+)
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.past import (
@@ -27,6 +35,8 @@ from fencepost.histories.event import FAULT, Event
 MAX_STEPS = 6
 #: The beginning of the remark that only names the message of a step.
 HANDLING = "it was handling "
+#: The same for a message of Raft or Zab, which is the reason for the step.
+ACTED_ON = "it acted on "
 #: What one node does within this time is one step. Two things that are both important must be closer to be one.
 _BURST_US, _INSTANT_US = 5_000, 100
 #: The maximum number of events in a step (one more if that one is unusual), and of remarks about it.
@@ -226,11 +236,12 @@ class Wording:
         shows_own_epochs = any(_shows_own_epochs(one.event) for one in clauses)
         lines = [one.words for one in remarks if not (shows_own_epochs and one.kind is RemarkKind.OTHER_EPOCH)]
         message = next((one.message for one in clauses if one.event is None), None)
-        if message is None and (handled := clauses[-1].message) is not None and self._matters(handled, is_contrary):
+        if message is None and (handled := self._handled(clauses, is_contrary)) is not None:
             message = handled
             if handled not in sent:
                 sender = self._past.names(handled.source)
-                lines.insert(0, f"{HANDLING}{words_of(handled, self._subject.topics)} from {sender}")
+                start = ACTED_ON if is_consensus(handled) else HANDLING
+                lines.insert(0, f"{start}{words_of(handled, self._subject.topics)} from {sender}")
         step = Step(
             time_us=best.time_us,
             node=best.node,
@@ -242,6 +253,14 @@ class Wording:
             message=_journey(message),
         )
         return step, remarks
+
+    def _handled(self, clauses: Sequence[Candidate], is_contrary: bool) -> Message | None:
+        """Return the message that is shown with a step. For a decision in Raft or Zab, it always is."""
+        for clause in sorted(clauses, key=lambda one: -one.score):
+            if self._exchanges is not None and (message := self._exchanges.acted_on(clause.event)) is not None:
+                return message
+        handled = clauses[-1].message
+        return handled if handled is not None and self._matters(handled, is_contrary) else None
 
     def _matters(self, handled: Message, is_contrary: bool) -> bool:
         """Return whether the message that a node was handling says more than the node's events do."""

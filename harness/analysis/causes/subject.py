@@ -21,7 +21,7 @@ from fencepost.histories.partition_names import is_partition, topic_of
 from fencepost.histories.vocabulary import SECTIONS
 
 _SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
-#: The names of rules that set a deadline. Their last event only marks the time, so it explains nothing.
+#: The names of rules that set a deadline. Their violations have the time at which the checker noticed.
 _DEADLINE = re.compile("Eventually|BoundedTime|Availability|Stray|Hanging")
 _NODE = re.compile(r"(?i)\b(?:node|broker|replica|controller|voter|leader|server)s? (\d+)\b")
 _TIME = re.compile(r"(\d+\.\d{3,6}) s\b")

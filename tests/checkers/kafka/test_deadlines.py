@@ -52,7 +52,7 @@ def test_a_missed_deadline_is_reported_once():
     history = loading()
     history.observe("coordinator-loaded", 12, key="g-0", at_us=7 * SECOND)
     (violation,) = missed(history, 20)
-    assert (violation.rule, violation.node, violation.key, violation.events) == ("GroupsLoadInTime", 11, "g-0", (0, 1))
+    assert (violation.rule, violation.node, violation.key, violation.events) == ("GroupsLoadInTime", 11, "g-0", (0,))
     (shown,) = re.findall(r"^```text\n(Broker .*) \.\.\.$", PAGE, re.M)
     assert violation.message.startswith(shown)
 

@@ -335,3 +335,10 @@ def test_on_a_narrow_terminal(zombie: StoredRun) -> None:
     _, ask = session_on(zombie, 80)
     shown = ask("goto violation", "why 20", "show broker-2", "messages", "diff 1s", "help", "faults")
     assert max(map(len, shown.splitlines())) <= 80
+
+
+@pytest.mark.parametrize("name", ["CreateTopics", "CreateTopicsRequest", "CreateTopicsResponse"])
+def test_a_message_is_found_by_kafkas_name(quorum: StoredRun, name: str) -> None:
+    _, ask = session_on(quorum)
+    ask("goto end")
+    assert name in ask(f"back message {name}")

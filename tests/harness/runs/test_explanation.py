@@ -5,6 +5,7 @@ A step *names* a decision if it is no fault, is on the same node, and is at most
 
 import io
 import json
+import re
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -85,6 +86,18 @@ def test_the_steps_name_the_first_wrong_decision(bug_id: str, said: str) -> None
     assert _names(violation, first)
     assert not _names(violation, first._replace(node=999))
     assert said.lower() in " ".join(violation["because"]).lower()
+
+
+@pytest.mark.parametrize(
+    ("bug_id", "message"),
+    [
+        ("KAFKA-10661", r"Vote \(candidate epoch \d"),
+        ("KAFKA-16530", r"RaftFetch \(current leader epoch \d"),
+        ("ZOOKEEPER-3911", r"NewLeader \(zxid \w+ of epoch \d"),
+    ],
+)
+def test_a_wrong_step_in_raft_or_zab_has_its_message_and_that_has_its_epoch(bug_id: str, message: str) -> None:
+    assert re.search(f"It acted on {message}", _explained(bug_id)[1]["because"][-1])
 
 
 def test_a_liveness_failure_says_what_is_retried_since_when() -> None:

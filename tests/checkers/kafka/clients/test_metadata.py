@@ -208,3 +208,22 @@ def test_a_topic_may_come_from_the_first_attempt_of_either_of_two_creations() ->
         history.created("a", process + 1)
         history.ends_topic("create-topic", "a", process + 1, OK, process)
     assert history.found() == {}
+
+
+def test_a_client_may_delete_a_topic_that_a_broker_has_created() -> None:
+    history = Writes()
+    history.created("a")
+    history.deletes("a")
+    assert history.found() == {}
+
+
+def test_an_unanswered_creation_takes_the_name_only_while_it_is_free() -> None:
+    for is_deleted, found in ((True, {}), (False, {RULE: 1})):
+        history = Writes()
+        history.begins("create-topic", "a")
+        history.created("a")
+        history.completes("create-topic", "a", OK, {"topic_id": "a@1", "unanswered": 1}, 1)
+        if is_deleted:
+            history.deletes("a")
+        history.created("a", 2)
+        assert history.found() == found

@@ -62,7 +62,7 @@ def test_an_epoch_that_falls_over_a_restart():
     history.state(2, "candidate", 5)
     history.lose_power(2, "quorum-state", lost="5", kept="4")
     history.state(2, "unattached", 4)
-    assert history.rules() == ["MonotonicEpoch"]
+    assert history.rules() == ["MonotonicEpoch", "NoStaleAuthority"]
 
 
 def test_an_epoch_that_stays_over_a_restart_is_valid():

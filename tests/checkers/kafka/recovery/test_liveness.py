@@ -359,11 +359,11 @@ def test_a_coordinator_may_refuse_during_a_load_that_ends(error, loaded, expecte
             },
         ),
     )
-    history.observe("coordinator-loaded", 11, {}, key="__consumer_offsets-0", at_us=15 * SECOND)
+    history.observe("coordinator-loaded", 11, {}, key="__consumer_offsets-0", at_us=15 * SECOND, coordinator_epoch=0)
     for _ in range(2):
         history.client("invoke", "commit-offsets", "billing", {}, at_us=16 * SECOND)
         history.client("fail", "commit-offsets", "billing", {}, error=error)
-    history.observe("coordinator-loaded", 12, {}, key=loaded, at_us=17 * SECOND)
+    history.observe("coordinator-loaded", 12, {}, key=loaded, at_us=17 * SECOND, coordinator_epoch=1)
     assert rules(history) == expected
 
 
