@@ -87,6 +87,23 @@ def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end
     return standing
 
 
+def unfetched(reader: ApplicationReader, group: Group, now_us: int) -> tuple[ev.AppAssignment, str] | None:
+    """Return an assignment that still holds, and a partition of it for whose first fetch the feed is waiting.
+
+    Other partitions of its topic must have been fetched, because a consumer may pause a whole topic on purpose.
+    """
+    partitions = reader.partitions.values()
+    topics = {each.topic for each in partitions if each.reads} - {each.topic for each in partitions if each.sends}
+    waiting = {
+        each.key for each in partitions if not each.reads and each.topic in topics.intersection(reader.facts.fed)
+    }
+    for event in {one.instance: one for one in group.membership if one.time_us <= now_us}.values():
+        is_gone = any(stop.index > event.index for stop in reader.stops.get(event.instance, ()))
+        if isinstance(event, ev.AppAssignment) and not is_gone and (own := waiting.intersection(event.partitions)):
+            return event, min(own)
+    return None
+
+
 def _owed_topics(reader: ApplicationReader, group: Group, partitions: list[Partition]) -> set[str]:
     """Return the declared inputs and the topics that it commits; all its topics if it has committed nothing.
 

@@ -6,6 +6,7 @@ is UNKNOWN. A test that reads a few records after the fault and then ends is VAL
 
 *ConsumerProgress.* A group owes progress on the inputs of `--pipeline` and `--feed`, and on the topics that it commits.
 Its other topics, such as a changelog that it has paused, get a note. If it has committed nothing, all its topics count.
+If a fault hits its start, it must fetch its partitions within the time limit, although the feed has not begun.
 
 *ConsumerProgress*, *ProducerProgress.* The time limit counts from the end of the last fault, and starts again with each
 progress. It is the sum of the longest session, rebalance, produce and transaction timeouts that the clients sent, the
@@ -18,7 +19,7 @@ from itertools import pairwise, takewhile
 from statistics import median
 
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application.groups import Standing, standing_of
+from fencepost.checkers.kafka.application.groups import Standing, standing_of, unfetched
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Window
 from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT_ENDS, PRODUCER_PROGRESS
@@ -76,6 +77,8 @@ class Progress:
     healed_us: int = 0
     #: Records were written after the end of the input, and only their contents show whether they are copies.
     has_late_output: bool = False
+    #: A fault has hit the start of a consumer, which still has time to fetch all its partitions.
+    is_starting: bool = False
     #: The records that are still being written again and again.
     loops: list[Loop] = field(default_factory=list)
 
@@ -88,6 +91,8 @@ class Progress:
             self.standings.append(standing := standing_of(self.reader, group, self.now_us, self.healed_us))
             if standing.left:
                 self._check_group(standing)
+            elif self.healed_us:
+                self._check_start(standing)
             self._note_exceptions(standing)
             self.gaps += [
                 f"group {group.name} committed an offset beyond the end of {key}, so its offsets do not show "
@@ -140,6 +145,23 @@ class Progress:
             self.notes.append(
                 f"a late commit of {group} set {', '.join(standing.set_back)} back, so a new consumer would repeat work"
             )
+
+    def _check_start(self, standing: Standing) -> None:
+        """The feed waits for the consumers, so no record would show that one is stuck."""
+        group = standing.group
+        if (found := unfetched(self.reader, group, self.now_us)) is None:
+            return
+        assignment, partition = found
+        since_us = max(self.healed_us, assignment.time_us)
+        if self.now_us - since_us < self.limit_us:
+            self.is_starting = True
+            return
+        who = f"Group {group.name}{self.reader.facts.of_services(group.instances)}"
+        blame = Party.APPLICATION_OR_LIBRARY.blamed(f"{partition} was assigned to it, but was never fetched")
+        damage = Damage(
+            f"{who} made no progress {self._waited(since_us)}", blame, assignment, [assignment.index], group.name
+        )
+        self.stalls.append((CONSUMER_PROGRESS, damage))
 
     def _check_group(self, standing: Standing) -> None:
         facts, group = self.reader.facts, standing.group

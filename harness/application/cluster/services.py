@@ -74,7 +74,7 @@ class RunningServices:
             return feeder.is_done
 
         limit_us = (self._deployment.duration_us or FEED_US) + self._deployment.timeout_us
-        is_done = self._wait(is_fed, limit_us, self._late("caught up"))
+        is_done = self._wait(is_fed, limit_us, self._late("caught up"), "the feed is writing")
         if not feeder.is_done:
             self._note_early_end()
         self.close()
@@ -145,11 +145,12 @@ class RunningServices:
         return False
 
     def _wait_for_readers(self) -> bool:
-        def is_due(_: Status) -> bool:
+        def is_due(status: Status) -> bool:
             running = [number for _, supervisor in self._started for number in supervisor.running]
             with self._server.locked():
                 # A fault can delay the start. But a scenario waits for the input.
-                if self._progress.healed_us > self._server.execution.cluster.now_us and not self._course.scenarios:
+                is_delayed = status.is_starting or self._progress.healed_us > self._server.execution.cluster.now_us
+                if is_delayed and not self._course.scenarios:
                     self._readiness.restart_clock()
                 return self._readiness.is_due(running)
 
@@ -176,7 +177,7 @@ class RunningServices:
     def _wait(self, is_done: Callable[[Status], bool], limit_us: int, late: str = "", words: str = "") -> bool:
         """Return whether the condition has come to hold. Otherwise the services have ended or stalled, or are late.
 
-        late: the failure if the time is up. words: what it waits for, if the status does not say that.
+        late: the failure if the time is up. words: what it waits for, unless that is the recovery from a fault.
         """
         deadline_s = self._server.monotonic_s() + limit_us / 1_000_000
         while (left_s := deadline_s - self._server.monotonic_s()) > 0:
@@ -185,7 +186,7 @@ class RunningServices:
             if not self._active():
                 return False
             status = self._progress.status()
-            self._watch.at(0, words or status.words)
+            self._watch.at(0, words if words and status.is_back else status.words)
             if status.is_stalled:
                 self._course.stuck = status.behind
                 return False

@@ -43,6 +43,7 @@ class Status(NamedTuple):
     words: what it waits for. has_recovered: the faults have ended, and it has caught up or is working again.
     is_back: the faults have ended, and each group has all its members and has moved on since.
     behind: the instances of the groups that have records left; all if there is no such group.
+    is_starting: as that of `Progress`.
     """
 
     is_caught_up: bool
@@ -51,6 +52,7 @@ class Status(NamedTuple):
     has_recovered: bool = False
     is_back: bool = False
     behind: Sequence[int] = ()
+    is_starting: bool = False
 
 
 class ProgressWatch:
@@ -176,6 +178,7 @@ class ProgressWatch:
             words or quiet,
             has_recovered=is_working or not words,
             is_back=self._back_from_us == healed_us,
+            is_starting=progress.is_starting,
             behind=instances or range(len(reader.facts.hosts)),
         )
 

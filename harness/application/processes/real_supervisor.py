@@ -118,6 +118,8 @@ class RealSupervisor(Supervisor):
             self._tail.close()
 
     def _ask_for_stacks(self) -> None:
+        if self._command.controls.kill is not None:  # only the launcher of a container would answer
+            return
         for instance in self._instances.values():
             if instance.number in self.stuck and instance.number in self.running and instance.process is not None:
                 self._note_waits(instance.number, dump_stacks(instance.process.pid, self._tail))

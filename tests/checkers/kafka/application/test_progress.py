@@ -208,3 +208,22 @@ def test_what_counts_as_work(run: Run, facts: dict[str, Any], rules: list[str], 
 
 def test_a_run_that_ends_in_a_young_loop_is_unknown() -> None:
     assert repeating(["a"] * 9, 1).check(allow=["duplicates"], **SERVICE).verdict == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("fetched", "has_fault", "wait_s", "rules"),
+    [("1", True, 31, STALL), ("1", True, 29, []), ("1", False, 31, []), ("01", True, 31, []), ("", True, 31, [])],
+)
+def test_a_consumer_that_is_stuck_before_the_feed(fetched: str, has_fault: bool, wait_s: int, rules: list[str]) -> None:
+    run = Run().elect().join("out-0", "out-1")
+    for index in fetched:
+        run.ask("app-wait", f"out-{index}", offset=0)
+    result = (run.fault() if has_fault else run).wait(wait_s).check(fed=["out"], **SERVICE)
+    assert [one.rule for one in result.violations] == rules
+
+
+@pytest.mark.parametrize(("has_offset", "words"), [(False, "had no offset"), (True, "The application is at fault")])
+def test_a_restart_at_the_latest_offset_blames_the_setting(has_offset: bool, words: str) -> None:
+    run = consumer("a").produce("a")
+    (run.commit(1) if has_offset else run).kill().produce("bc", to="in-0").join().fetch(2).produce("c").commit(3)
+    assert words in run.check(**SERVICE).violations[0].message
