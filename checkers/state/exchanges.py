@@ -31,6 +31,12 @@ class Exchanges(Consumer):
         self.answered = self._open[response.node].pop(response.request)
 
     @handles()
+    def _take_timeout(self, removal: ev.GroupMemberRemoved) -> None:
+        """After a pause, a timer can fire in the same instant as a request. The request's handler has ended by then."""
+        if removal.why in ("session-timeout", "rebalance-timeout"):
+            self._latest.pop(removal.node, None)
+
+    @handles()
     def _take_stop(self, event: ev.NodeStopped) -> None:
         self._open.pop(event.node, None)
 
