@@ -73,6 +73,8 @@ class Header(_TypedObject):
     observations: Sequence[str] | None = None
     #: The time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
     recovery_us: Mapping[str, int] = _NOTHING
+    #: At the end of a simulation, how many requests between servers came with an older epoch than their receiver had.
+    stale_requests: int = 0
     #: Whether expected losses are tolerated.
     excuses: bool = True
     #: Set only in the views of a migration, whose `mode` is that of one side.

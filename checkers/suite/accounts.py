@@ -80,7 +80,7 @@ def _audit_application(facts: Facts, events: ByKind, claims: Claims) -> None:
         claim.leave_open(Gap(GapKind.UNSETTLED, "the application's writes were acknowledged, but none was checked"))
 
 
-def count_challenges(events: ByKind, claims: Claims) -> None:
+def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
     """Add to each claim how often something happened that could have broken it."""
     claim = claims.get
     elections = _elections(events)
@@ -99,7 +99,7 @@ def count_challenges(events: ByKind, claims: Claims) -> None:
     disturbed += sum(event.key.startswith(TRANSACTIONS_TOPIC) for event in leaders)
     for kind, challenges in (
         (ClaimKind.SINGLE_CONTROLLER, failovers),
-        (ClaimKind.EPOCH_FENCING, _refused_requests(events)),
+        (ClaimKind.EPOCH_FENCING, _refused_requests(header, events)),
         (ClaimKind.METADATA_CONSISTENCY, failovers + restarts),
         (ClaimKind.ACKNOWLEDGED_RECORDS, sum(one.index > written.get(one.key, NEVER) for one in leaders)),
         (ClaimKind.REPLICATED_LOGS, failovers + restarts + len(leaders)),
@@ -121,10 +121,16 @@ def _elections(events: ByKind) -> int:
     return claimed or len({event.leader_epoch for event in all_of(events, ev.RaftState) if event.state == "leader"})
 
 
-def _refused_requests(events: ByKind) -> int:
-    """Count the refusals that nodes have observed. The failure of a client only repeats one of them."""
-    kinds = (ev.RequestFenced, ev.AlterPartition, ev.BrokerHeartbeat, ev.GroupResponse, ev.TxnResponse, ev.StaleRequest)
-    return sum(event.error in _FENCED for kind in kinds for event in events.get(kind.F, ()))
+def _refused_requests(header: Header, events: ByKind) -> int:
+    """Count the stale requests that nodes have refused."""
+
+    def refusals(*kinds: type[Declared]) -> int:
+        return len([event for kind in kinds for event in all_of(events, kind) if event.error in _FENCED])
+
+    # The transport sees all requests between servers. Some of them are events too, and older histories have only those.
+    by_transport = header.stale_requests - len(events.get(ev.StaleObeyed.F, ()))
+    by_nodes = refusals(ev.RequestFenced, ev.AlterPartition, ev.BrokerHeartbeat)
+    return max(by_transport, by_nodes) + refusals(ev.GroupResponse, ev.TxnResponse, ev.StaleRequest)
 
 
 def _leader_changes(events: ByKind) -> list[ev.LeaderStart | ev.LeaderSeen]:

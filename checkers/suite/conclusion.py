@@ -46,7 +46,7 @@ def conclude(
         check_completeness(header, grouped, whole)
         audit(header, grouped, claims)
         _close(header, requested, claims)
-        count_challenges(grouped, claims)
+        count_challenges(header, grouped, claims)
     except Exception as error:  # An event lacks a field. The violations that the checkers have found still count.
         whole.leave_open(Gap(GapKind.CRASH, f"the claims could not be settled: {type(error).__name__}: {error}"))
     return Conclusion.of(claims.in_order(), sum(not result.is_applicable for result in results))

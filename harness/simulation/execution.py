@@ -151,9 +151,10 @@ class Execution:
         return any(reads)
 
     def _note_totals(self) -> None:
-        """Put into the header what the clients and the nemesis have done, so that the history can be compared."""
+        """Put into the header what the clients, the nemesis and the transport have counted."""
         begun = sum((Counter(client.begun) for client in self.cluster.clients), Counter[str]())
         self.header.begun_operations = dict(begun)
+        self.header.stale_requests = self.cluster.witness.stale_requests
         self.header.fired_faults = sorted(self.injector.fired)
 
     def _end_load(self) -> None:

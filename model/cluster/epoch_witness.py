@@ -68,9 +68,13 @@ class EpochWitness:
         self._simulation = simulation
         self._seen = SeenEpochs()
         self._events_read = 0
+        #: The number of requests with an old epoch that nodes have read.
+        self.stale_requests = 0
 
     def request(self, node: int, handler: Callable[..., None], request: Any, reply: Reply) -> None:
         stale = self._stale_epochs(node, request)
+        if stale:
+            self.stale_requests += 1
         if stale or type(request) in _CONTROL:
             delivery = _Delivery(node, reply.peer, request, stale)
             self._watch(delivery, handler, _WatchedReply(reply, partial(self._on_response, delivery)))

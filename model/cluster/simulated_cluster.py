@@ -63,7 +63,8 @@ class SimulatedCluster(DiskFaults):
         self.simulation = Simulation(seed, physics, recorder, config.takes_shortcuts)
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
-        self.network.links.witnesses = dict.fromkeys(AUTHORITIES, EpochWitness(self.simulation))
+        self.witness = EpochWitness(self.simulation)
+        self.network.links.witnesses = dict.fromkeys(AUTHORITIES, self.witness)
         self.recorder = recorder
         self.brokers = shape.broker_ids()
         self.client_ids = shape.client_ids()
