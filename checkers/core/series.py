@@ -17,7 +17,7 @@ from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.histories.plurals import count
 
-#: At most this share of the runs may be set aside.
+#: By default, at most this share of the runs may be set aside.
 MOST_SET_ASIDE = 0.75
 #: A series with a margin may exceed that share by this many standard deviations. One whose true share is within the
 #: limit then fails about once in a thousand times.
@@ -40,11 +40,13 @@ class Series:
 
     by_chance: the kinds of gap for which a run is set aside.
     has_margin: the runs are a random sample that may be small, such as the examples of a property test.
+    share: at most this part of the runs may be set aside.
     verdicts: the number of runs with each verdict, including those that are set aside.
     set_aside: the number of runs that are set aside, by their first gap.
     """
 
-    def __init__(self, by_chance: Collection[GapKind], has_margin: bool = False) -> None:
+    def __init__(self, by_chance: Collection[GapKind], has_margin: bool = False, share: float = MOST_SET_ASIDE) -> None:
+        self.share = share
         self.by_chance, self.has_margin = by_chance, has_margin
         self.verdicts = Counter[str]()
         self.set_aside = Counter[GapKind]()
@@ -85,16 +87,21 @@ class Series:
     def gaps(self) -> list[Gap]:
         """Why the runs do not support VALID: the first run that is UNKNOWN, and that too many are set aside."""
         gaps = [] if self._first_unknown is None else [self._first_unknown]
-        if self.set_aside.total() > self._most_set_aside():
+        if self.has_too_many_set_aside:
             ((kind, _),) = self.set_aside.most_common(1)
             share = f"{self.set_aside.total()} of {count(self.runs, 'run')} tested nothing"
-            limit = f"at most {MOST_SET_ASIDE:.0%} may be set aside"
+            limit = f"at most {self.share:.0%} may be set aside"
             gaps.append(Gap(kind, f"{share}, and {limit}; the usual reason: {self._examples[kind].message}"))
         return gaps
 
+    @property
+    def has_too_many_set_aside(self) -> bool:
+        """Whether the runs that are set aside exceed their share."""
+        return self.set_aside.total() > self._most_set_aside()
+
     def _most_set_aside(self) -> float:
-        deviation = math.sqrt(self.runs * MOST_SET_ASIDE * (1 - MOST_SET_ASIDE)) if self.has_margin else 0
-        return min(MOST_SET_ASIDE * self.runs + MARGIN * deviation, max(0, self.runs - 1))
+        deviation = math.sqrt(self.runs * self.share * (1 - self.share)) if self.has_margin else 0
+        return min(self.share * self.runs + MARGIN * deviation, max(0, self.runs - 1))
 
     def conclude(self, own_claims: Iterable[Claim] = ()) -> Conclusion:
         """Return the verdict on all runs.

@@ -41,7 +41,8 @@ class Counterexample:
     operation: the first operation whose return no linearization allows.
     returned: the number of the part's operations that returned before it.
     linearization: a linearization of the longest valid prefix; empty if a near-linear checker decided.
-    frontiers: the first few configurations just before that return. more: the number of omitted ones.
+    frontiers: the first few configurations just before that return.
+    more: the number of omitted ones.
     reasons: the distinct reasons why the model rejects the operation in these configurations.
     related: the operations that contradict each other, if a near-linear checker found them.
     """

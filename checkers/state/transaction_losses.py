@@ -137,7 +137,8 @@ def _has_rewound(state: SharedState, position: Position, loss: KnownLoss) -> boo
         not loss.start.holds(entry) and not loss.start.follows(entry)
         for each in state.transactions.all
         if (did := each.completion).type == OK and did.group == position.group and did.index < position.repeated_at
-        for poll in (did.polls if key in did.offsets else ())
+        if key in did.offsets
+        for poll in did.polls
         for offset, record in poll.get(key, ())
         for _, entry in state.ledger.written(key, record)
         if entry.offset == offset

@@ -36,8 +36,10 @@ _REPEATED = 4
 class Plan:
     """The options of an assessment.
 
-    seeds: the seeds of the runs with random faults. jobs: the number of processes.
-    shrink_seconds: the wall-clock limit for shrinking; 0 disables it. shrink_runs: its limit in runs, or None.
+    seeds: the seeds of the runs with random faults.
+    jobs: the number of processes.
+    shrink_seconds: the wall-clock limit for shrinking; 0 disables it.
+    shrink_runs: its limit in runs, or None.
     must_survive, must_stay_writable: the rows of the CI gates.
     explains_threats: also find the fewest settings that fix each row with a `threat`, for that JSON field.
     """
@@ -60,8 +62,9 @@ class Plan:
 
 @dataclass(slots=True)
 class Assessment:
-    """The result for one group of topics. settings_for: row -> the result of `Search.settings_for`.
+    """The result for one group of topics.
 
+    settings_for: row -> the result of `Search.settings_for`.
     improvements: for the subject with all its replicas in sync, and with those that its obstacles ask for.
     """
 
@@ -86,7 +89,11 @@ class Assessment:
 
 @dataclass(slots=True)
 class Advice:
-    """The result for all topics. groups: weakest first. shrunk: the minimal failure for the mildest loss."""
+    """The result for all topics.
+
+    groups: weakest first.
+    shrunk: the minimal failure for the mildest loss.
+    """
 
     plan: Plan
     release: Release

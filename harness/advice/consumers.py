@@ -54,7 +54,7 @@ def _of_offsets_topic(advice: Advice) -> str:
     replicas = int(subject.setting("offsets.topic.replication.factor"))
     if replicas > subject.spec.shape.brokers:
         return f"{OFFSETS_TOPIC} needs {replicas} brokers and cannot be created, so no group can commit."
-    has = f"{OFFSETS_TOPIC} has {'only ' * (replicas < 3)}{count(replicas, 'replica')}"
+    has = f"{OFFSETS_TOPIC} has {'only ' if replicas < 3 else ''}{count(replicas, 'replica')}"
     losing = [name for name, row in table.items() if row.offsets and name != EXPIRY]
     if not losing:
         return f"{has}. No committed offset was lost in these runs."

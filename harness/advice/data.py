@@ -22,11 +22,15 @@ _SINGLE = ("controller", "power", "disk")
 
 
 def advice_data(advice: Advice, times: int) -> dict[str, Any]:
-    """Return the tables, the gates and the summary fields. times: the factor by which times were shortened."""
+    """Return the tables, the gates and the summary fields.
+
+    times: the factor by which times were shortened.
+    """
     table, plan, away = advice.table, advice.plan, OutageStats()
     for name, row in table.items():
-        for outcome in row.outcomes if name in _SINGLE else ():
-            away.add(outcome.away)
+        if name in _SINGLE:
+            for outcome in row.outcomes:
+                away.add(outcome.away)
     return {
         "verdict": advice.verdict,
         "rows": rows_data(table, times),

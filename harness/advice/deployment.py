@@ -62,7 +62,8 @@ def deployment_of(
 ) -> Deployment:
     """Check the facts of a cluster. One that only options describe has none.
 
-    vouched: the names of --assume. typed: the settings of --broker-property.
+    vouched: the names of --assume.
+    typed: the settings of --broker-property.
     """
     if not description.nodes:
         return Deployment()

@@ -181,7 +181,7 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
         is_refused = waits and state.in_sync < min(state.minimum, state.assigned)
         yield Obstacle(
             f"Bring {names} back in sync: a partition has {state.in_sync} of {state.assigned} replicas in sync"
-            + f", fewer than {minimum}={state.minimum}" * is_refused,
+            + (f", fewer than {minimum}={state.minimum}" if is_refused else ""),
             f"a partition refuses every {what} now" if is_refused else None,
             f"a replica of {names} that is out of sync may be elected" if subject.is_unclean else None,
             _ALL - ONE_NODE if state.in_sync > 1 else _ALL,

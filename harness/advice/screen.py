@@ -150,9 +150,10 @@ def _topics(advice: Advice) -> str:
     subject, others = advice.groups[0].subject, len(advice.groups) - 1
     acks = subject.spec.producer_properties.get("acks", "all")
     minimum = subject.state.minimum if subject.state else subject.minimum
-    replicas = count(subject.replicas, "replica") + " in sync" * bool(subject.state and subject.state.is_degraded)
+    replicas = count(subject.replicas, "replica") + (" in sync" if subject.state and subject.state.is_degraded else "")
     words = f"{replicas}, min.insync.replicas={minimum}, acks={acks}"
-    words += ", unclean elections" * subject.is_unclean
+    if subject.is_unclean:
+        words += ", unclean elections"
     if subject.topics:
         words = f"{some(subject.topics)}: {words}"
     if others == 1 and advice.groups[1].subject.is_transaction_log:

@@ -25,7 +25,10 @@ _CROWDED = ("one-rack", "rack-below-min-isr")
 
 
 class Replicas(NamedTuple):
-    """The state of a partition. minimum: its min.insync.replicas, even if that is above `assigned`."""
+    """The state of a partition.
+
+    minimum: its min.insync.replicas, even if that is above `assigned`.
+    """
 
     assigned: int
     in_sync: int
@@ -42,9 +45,10 @@ class Replicas(NamedTuple):
 class Subject:
     """A cluster and one group of its topics.
 
-    spec: the user's cluster, with the settings of these topics. topics: their names; empty for the brokers' defaults.
+    spec: the user's cluster, with the settings of these topics.
+    topics: their names; empty for the brokers' defaults.
     racks, offsets_racks: the racks of the first replicas, if the real placement crowds them into one rack. Other
-    replicas are spread as Kafka spreads them.
+        replicas are spread as Kafka spreads them.
     state, offsets_state: of the topics' partitions, and of the weakest one of __consumer_offsets.
     unmodelled: the settings of these topics, or of __consumer_offsets, that the model does not have.
     repaired: the subject with all replicas in sync, if some are not.
@@ -84,7 +88,10 @@ class Subject:
         return self.topics == (TRANSACTIONS_TOPIC,)
 
     def setting(self, name: str, topic_name: str | None = None) -> str:
-        """The value that holds for these topics. topic_name: the setting's name for topics, if it differs."""
+        """The value that holds for these topics.
+
+        topic_name: the setting's name for topics, if it differs.
+        """
         return self.spec.topic_config.get(topic_name or name) or config_of(self.spec).properties[name]
 
 
@@ -137,7 +144,10 @@ def transaction_log(
 
 
 class _Cluster:
-    """What all subjects share. kinds: how partitions of __consumer_offsets are crowded."""
+    """What all subjects share.
+
+    kinds: how partitions of __consumer_offsets are crowded.
+    """
 
     def __init__(self, spec: RunSpec, offsets: Topic, kinds: set[str]) -> None:
         self._spec, self._offsets, self._config = spec, offsets, config_of(spec)

@@ -3,7 +3,9 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.checkers.core.decision import Evidence, decide
+from fencepost.checkers.core.decision import UNKNOWN, Evidence, decide
+from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
+from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, DataLoss, FailureOutcome
 
 
@@ -28,8 +30,13 @@ class RowResult:
     def evidence_of_runs(self) -> Evidence:
         """What the runs checked, with their own gaps. At most half of them may be set aside."""
         evidence = Evidence.combined(outcome.evidence for outcome in self.outcomes)
-        set_aside = [outcome for outcome in self.outcomes if outcome.is_set_aside]
-        if 2 * len(set_aside) > len(self.outcomes):
+        series = Series(OF_GENERATED_FAULTS, share=0.5)
+        for outcome in self.outcomes:
+            if outcome.is_set_aside:
+                series.add(UNKNOWN, [NO_FAULT_INJECTED])
+            else:
+                series.add(decide(bool(outcome.loss), outcome.evidence))
+        if series.has_too_many_set_aside:
             evidence.gap("most runs of the row random had no fault; raise --duration")
         return evidence
 

@@ -47,7 +47,10 @@ class Section:
 
 
 def group_sections(group: Assessment, times: int, advice: Advice) -> list[Section]:
-    """Return a group's sections: mildest loss, changes and table. times: the factor by which times were shortened."""
+    """Return a group's sections: mildest loss, changes and table.
+
+    times: the factor by which times were shortened.
+    """
     topics = [Section(_topics(group.subject))] if group.subject.topics or len(advice.groups) > 1 else []
     changes = [] if advice.interrupted else _changes(group, times, advice.deployment)
     rows = [_cells(name, row, times) for name, row in group.table.items()]

@@ -66,7 +66,8 @@ _ONLY_NEGATIVE_ANSWERS = (
 class CheckRequest:
     """A history, and how to check it.
 
-    source: a path, or "-" for standard input. format: a format's name, or None to detect it.
+    source: a path, or "-" for standard input.
+    format: a format's name, or None to detect it.
     model: the model's name.
     per_key: True if values are [key value] where there is no key field. False checks all keys as one object. None uses
         the model's default, or True if every read is invoked with [key nil].

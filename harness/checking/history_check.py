@@ -78,16 +78,16 @@ def check_history(
     if levels := _texts(level):
         options = [*_texts(options), level_option(model, levels)]
     request = CheckRequest(
-        path,
-        model,
-        format,
-        per_key,
-        initial,
-        _texts(only),
-        engine,
-        _texts(options),
-        explain,
-        NameMapping(fields, functions),
+        source=path,
+        model=model,
+        format=format,
+        per_key=per_key,
+        initial=initial,
+        only=_texts(only),
+        engine=engine,
+        options=_texts(options),
+        explain=explain,
+        names=NameMapping(fields, functions),
     )
     started_s = time.monotonic()
     was_frozen = gc.get_freeze_count() > 0

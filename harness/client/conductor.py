@@ -7,6 +7,7 @@ If none of the seed's faults has happened, that broker then returns, so that the
 
 from collections.abc import Sequence
 from dataclasses import asdict, replace
+from enum import Enum, auto
 
 from fencepost.checkers.kafka.application.progress import end_of, limit_us
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
@@ -36,10 +37,26 @@ UNTIL_HEALED_US = 86_400_000_000
 MOST_LINES = 200_000
 
 
-class Conductor:
-    """Call its methods only while the cluster is held.
+class _Phase(Enum):
+    """How far a run is with its test of a broker that stays down."""
 
-    words: what the run waits for. shortfall: why it has ended without showing everything, if the history cannot say.
+    #: The seed's faults are injected, and every role must go on after them.
+    FAULTS = auto()
+    #: One of those faults has kept a broker down, and every role went on. So no other broker is stopped.
+    SURVIVED_FAULT = auto()
+    #: The conductor has stopped a broker.
+    BROKER_STOPPED = auto()
+    #: Every role went on without that broker.
+    SURVIVED_STOP = auto()
+
+
+class Conductor:
+    """Leads one run of a client library through its phases, and says when it is over.
+
+    Call its methods only while the cluster is held.
+
+    words: what the run waits for.
+    gap: why it has ended without showing everything, if the history cannot say.
     """
 
     def __init__(
@@ -62,8 +79,10 @@ class Conductor:
         self._begun: set[int | None] = set()
         self._lines = [0] * len(facts.roles)
         self._events, self._began_us = 0, execution.cluster.now_us
-        self._has_failed_over = self._has_stopped = False
-        self.words, self.shortfall = "waiting for the driver to start", ""
+        self._phase = _Phase.FAULTS
+        #: The instances that have printed a wrong line.
+        self._ignored: set[int] = set()
+        self.words, self.gap = "waiting for the driver to start", ""
 
     # --- the driver ---------------------------------------------------------------------------------------------------
 
@@ -71,7 +90,7 @@ class Conductor:
         """Record whole lines of an instance's standard output. After a wrong one, the others are dropped."""
         reports: list[Report] = []
         for line in lines:
-            if self._lines[instance] > MOST_LINES:
+            if instance in self._ignored:
                 break
             self._lines[instance] += 1
             report = self._translator.report(line)
@@ -79,7 +98,8 @@ class Conductor:
                 report = Report(DriverNonsense.F, {"message": f"it printed more than {MOST_LINES:,} lines"})
             if report is not None:
                 reports.append(report)
-                self._lines[instance] += MOST_LINES * (report.f == DriverNonsense.F)
+                if report.f == DriverNonsense.F:
+                    self._ignored.add(instance)
         if reports:
             self._execution.take(Kind.REPORTS, instance, reports)
 
@@ -121,6 +141,7 @@ class Conductor:
         return worked_us >= (WORK_US if is_waiting else _LEAST_WORK_US) and found[-1].end_us >= self._faults_end_us()
 
     def _look_at(self, period: Period, has_worked: bool) -> bool:
+        """Go on to the next phase if every role has made progress in this period. Return whether the run is over."""
         reports = self._reports
         standings = [Standing(reports, role, period) for role in Role if reports.of_role(role)]
         behind = [one for one in standings if not one.is_done]
@@ -133,17 +154,32 @@ class Conductor:
         if behind or not has_worked:
             return False
         if period.outage is not None:
-            self._has_failed_over = True
-            return (self._has_stopped and len(reports.wire.faults) > 1) or self._heal()
-        if self._has_failed_over or not (self._facts.can_fail_over and self._facts.has_faults):
+            return self._end_outage()
+        has_survived = self._phase in (_Phase.SURVIVED_FAULT, _Phase.SURVIVED_STOP)
+        if has_survived or not (self._facts.can_fail_over and self._facts.has_faults):
             return True
         if not self._has_replicas(spare=1):
             return is_late and self._give_up("the cluster's replicas had not caught up, so no broker was stopped")
+        self._stop_broker()
+        return False
+
+    @property
+    def _has_stopped(self) -> bool:
+        return self._phase in (_Phase.BROKER_STOPPED, _Phase.SURVIVED_STOP)
+
+    def _end_outage(self) -> bool:
+        """Return whether the run is over. If no recovery from a fault has been seen yet, bring the broker back."""
+        self._phase = _Phase.SURVIVED_STOP if self._has_stopped else _Phase.SURVIVED_FAULT
+        is_over = self._has_stopped and len(self._reports.wire.faults) > 1
+        if not is_over:
+            self._heal()
+        return is_over
+
+    def _stop_broker(self) -> None:
         self._heal()
-        self._has_stopped = True
+        self._phase = _Phase.BROKER_STOPPED
         stop = {"kind": self._how, "at": "1ms", "target": f"node {self._victim}", "duration_us": UNTIL_HEALED_US}
         self._execution.inject([stop])
-        return False
 
     def _wait_for_cluster(self, now_us: int) -> bool:
         """After other faults, the cluster may be unable to do without the broker that the seed has left down."""
@@ -152,7 +188,8 @@ class Conductor:
         is_generated = not self._execution.header.requested_faults
         is_long = is_generated and since_us > now_us > self._began_us + _MOST_FAULTS_US
         if not self._healed_us and (is_long or now_us - since_us > WORK_US):
-            return self._heal()
+            self._heal()
+            return False
         return now_us - since_us > limit_us(wire) and self._give_up("the cluster had not recovered")
 
     def _faults_end_us(self) -> int:
@@ -165,14 +202,13 @@ class Conductor:
         timed = waiting[-1:] if self._has_stopped else waiting
         return max([0, *ends_us, *(fault.get("at_us") or 0 for fault in timed)])
 
-    def _heal(self) -> bool:
-        """End all faults, and cancel those that have not begun. The run is not over."""
+    def _heal(self) -> None:
+        """End all faults, and cancel those that have not begun."""
         self._execution.take(Kind.END_FAULTS)
         self._healed_us.append(self._execution.cluster.now_us)
-        return False
 
     def _give_up(self, why: str) -> bool:
-        self.shortfall = f"after {rough_duration(limit_us(self._reports.wire))}, {why}"
+        self.gap = f"after {rough_duration(limit_us(self._reports.wire))}, {why}"
         return True
 
     # --- the cluster --------------------------------------------------------------------------------------------------

@@ -23,7 +23,10 @@ class DriverError(Exception):
 
 
 def shipped_driver(library: str, python: str | None) -> list[str]:
-    """Return the command of the driver for a Python library. python: the interpreter that has it; None for this one."""
+    """Return the command of the driver for a Python library.
+
+    python: the interpreter that has it; None for this one.
+    """
     return [python or sys.executable, str(Path(__file__).parent / "drivers" / "run.py"), library]
 
 

@@ -71,8 +71,8 @@ class Summary(NamedTuple):
         return f"instance {self.instance}: {request} -> {self.response}{late}{again}"
 
 
-class Evidence:
-    """The evidence in one run."""
+class ViolationSteps:
+    """Finds the faults, calls and requests that led to each violation of one run."""
 
     def __init__(self, header: Header, events: Sequence[Event], exchanges: Sequence[Exchange]) -> None:
         self._facts, self._events, self._exchanges = ClientFacts.of(header), events, exchanges

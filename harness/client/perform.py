@@ -17,7 +17,7 @@ from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.client.driver import environments, hiding_secrets, secrets_in
-from fencepost.harness.client.evidence import Evidence
+from fencepost.harness.client.evidence import ViolationSteps
 from fencepost.harness.client.jobs import Job, jobs_of
 from fencepost.harness.client.protocol import Library, Translator
 from fencepost.harness.client.table import Table, outcomes_of
@@ -47,7 +47,11 @@ _HOPELESS_LAG_US = 45_000_000
 
 @dataclass(frozen=True, kw_only=True)
 class ClientPlan(Plan):
-    """library: as the driver has described it. properties: the user's, for its clients."""
+    """What each run of `fencepost client` does.
+
+    library: as the driver has described it.
+    properties: the user's, for its clients.
+    """
 
     library: Library
     is_aimed: bool = False
@@ -141,7 +145,7 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
             watch.at(0, conductor.words)
     late = f"the run had not ended after {duration(plan.deployment.timeout_us)} ({conductor.words}); raise --timeout"
     cluster.course.stuck = [index for index, role in enumerate(roles) if role in conductor.stalled]
-    reasons = (conductor.shortfall, feeder.failure) if is_over else (late,)
+    reasons = (conductor.gap, feeder.failure) if is_over else (late,)
     cluster.course.gaps += [Gap(GapKind.UNFINISHED, why) for why in reasons if why]
     if server.lag.skipped_us > _HOPELESS_LAG_US:
         cluster.course.doubt = "the run was ended early, because the machine was too slow to keep time; lower --jobs"
@@ -154,7 +158,7 @@ def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResu
     result.exchanges = transcript.exchanges
     own = [one for one in result.data["violations"] if one["checker"] == ClientLibrary.name]
     if own:
-        evidence = Evidence(result.run.header, result.events, transcript.exchanges)
+        evidence = ViolationSteps(result.run.header, result.events, transcript.exchanges)
         for violation in own:
             violation |= evidence.fields(violation)
     result.data["extra"] = outcomes_of(result.run)

@@ -25,7 +25,7 @@ def outcomes_of(run: RunResult) -> dict[str, Any]:
         "library": {"name": facts.library, "version": facts.version, "unsupported": list(facts.unsupported)},
         "violated": list(own.counts),
         "compared": own.compared,
-        "not_applicable": {rule.name: why for rule in GUARANTEES if (why := facts.lack(rule))},
+        "not_applicable": {rule.name: why for rule in GUARANTEES if (why := facts.why_not_applicable(rule))},
     }
 
 

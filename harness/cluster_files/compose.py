@@ -42,8 +42,9 @@ _Member = tuple[Service, list[Property]]
 
 
 def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -> Description:
-    """The cluster of (path, document) pairs, the largest if there are several. given: values for variables.
+    """The cluster of (path, document) pairs, the largest if there are several.
 
+    given: values for variables.
     Raises PropertyError if no service is a broker, or if a setting that matters is not in the files.
     """
     source, description = str(files[0][0]), Description(is_whole=True, platform=Platform.COMPOSE)

@@ -40,8 +40,9 @@ _IS_A_FILE = re.compile(r"\.(?:sock|sh|properties|conf|cfg|jar|jks|ya?ml)$|/(?:s
 
 
 def read_services(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -> list[Service]:
-    """The services of (path, document) pairs; a later file overrides an earlier one. given: values for variables.
+    """The services of (path, document) pairs; a later file overrides an earlier one.
 
+    given: values for variables.
     Raises PropertyError for an included or extended file that cannot be read.
     """
     default = files[0][0].parent / ".env"

@@ -93,7 +93,8 @@ def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Desc
     defaults = [
         Property(name, factor, _OPERATOR) for name in (REPLICATION, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION)
     ]
-    defaults += [Property(TRANSACTIONS_MIN_ISR, "1", _OPERATOR)] * (brokers < _THREE)
+    if brokers < _THREE:
+        defaults.append(Property(TRANSACTIONS_MIN_ISR, "1", _OPERATOR))
     settings = [*defaults, *_overrides(kafka, description)]
     members = [(number, "broker" if is_kraft else "", settings) for number in range(brokers)]
     connect = text_at(needs, "zookeeper", "endpoint") or "zookeeper:2181"

@@ -69,12 +69,13 @@ _OF_THE_QUORUM = {"controller.quorum.voters", "controller.quorum.bootstrap.serve
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """A container and its number of `replicas`. command: with its entry point.
+    """A container and its number of `replicas`.
 
+    command: with its entry point.
     site: where its replicas run, without their roles.
     keeps_host_name: a container that replaces it has the same host name.
-    slot: where it takes a new variable.
-    Only Compose has the rest. mounts: path in the container -> path on the host.
+    slot: where it takes a new variable. Only Compose has the rest.
+    mounts: path in the container -> path on the host.
     missing_files: (where it is named, its path) of each env_file that is not there.
     """
 
@@ -150,7 +151,10 @@ def oldest_release(services: Iterable[Service]) -> str | None:
 
 
 def note_storage(service: Service, properties: Sequence[Property], has_file: bool, description: Description) -> None:
-    """Record whether a node's logs outlive its container. has_file: a file replaces the image's settings."""
+    """Record whether a node's logs outlive its container.
+
+    has_file: a file replaces the image's settings.
+    """
     maker = None if has_file else service.image.maker
     default = default_directory(maker) if maker or has_file else COMPUTED
     fact = service.storage(FactName.STORAGE, log_directories(properties, default))
@@ -165,7 +169,8 @@ def node_properties(
 ) -> list[Property]:
     """The properties with which the container's node starts. Raises PropertyError if they are not visible.
 
-    file: its mounted server.properties. overrides: the properties that its command sets.
+    file: its mounted server.properties.
+    overrides: the properties that its command sets.
     """
     maker = maker_of(service)
     variables = kafka_properties(service.variables, maker)
@@ -173,7 +178,7 @@ def node_properties(
         if not file and not overrides:
             raise PropertyError(
                 f"{service.origin}: {service.name} starts Kafka with a file inside its image"
-                f"{', so its variables have no effect' * bool(variables)}; give that file instead"
+                f"{', so its variables have no effect' if variables else ''}; give that file instead"
             )
         example = [Property(name, value, "Kafka's example file") for name, value in EXAMPLE_FILE.items()]
         properties = file or example

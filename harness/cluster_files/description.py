@@ -77,10 +77,13 @@ class Platform(Enum):
 class Description:
     """A cluster, as far as its files or the running cluster show it.
 
-    is_whole: `nodes` are all its nodes, and not examples. has_assumed_racks: the names of the racks are made up.
+    is_whole: `nodes` are all its nodes, and not examples.
+    has_assumed_racks: the names of the racks are made up.
     has_node_files: `nodes` are the files with which nodes start, so Kafka's checks at its start apply in full.
-    zookeepers: the number of voting ZooKeeper servers. zookeeper_properties: their settings, by ZooKeeper's names.
-    release: Kafka's release, such as "3.7" or "3.7.1". notes: what was assumed or left out, one line each.
+    zookeepers: the number of voting ZooKeeper servers.
+    zookeeper_properties: their settings, by ZooKeeper's names.
+    release: Kafka's release, such as "3.7" or "3.7.1".
+    notes: what was assumed or left out, one line each.
     is_reported: running brokers reported the settings of `nodes`, so they are in effect.
     facts: what the readers found about storage, the ensemble and reassignments.
     sites: where the nodes run, unless only their addresses show it.
@@ -176,8 +179,9 @@ def counted_nodes(
     zookeeper_connect: str = "zookeeper:2181",
     other_voters: int = 0,
 ) -> list[Node]:
-    """Build the nodes for a form that only counts them. members: (id, process.roles, settings); no roles: ZooKeeper.
+    """Build the nodes for a form that only counts them.
 
+    members: (id, process.roles, settings); no roles: ZooKeeper.
     other_voters: the number of controllers whose settings are not given.
     """
     first = max(node_id for node_id, _, _ in members) + 1

@@ -108,7 +108,10 @@ def _values(top: Any) -> Any:
 
 
 def is_bitnamis(top: Any, text: str) -> bool:
-    """Whether a YAML document holds values of this chart. text: the file with its name."""
+    """Whether a YAML document holds values of this chart.
+
+    text: the file with its name.
+    """
     values = _values(top)
     repository = text_at(values, "image", "repository")
     if repository is not None and image_of(repository).maker == BITNAMI:

@@ -99,7 +99,10 @@ def shared_machines(sites: Sequence[Site]) -> list[Machine]:
 
 
 def machine_facts(sites: Sequence[Site], otherwise: Callable[[Site], Fact | None]) -> list[Fact]:
-    """Whether the nodes have separate machines and disks. otherwise: what holds for nodes that no rule separates."""
+    """Whether the nodes have separate machines and disks.
+
+    otherwise: what holds for nodes that no rule separates.
+    """
     crowded = [machine for machine in shared_machines(sites) if machine.brokers > 1 or machine.voters > 1]
     if crowded:
         return [fact for machine in crowded for fact in _of_crowded(machine)]

@@ -59,7 +59,10 @@ _QUORUM, _FIRST_CONTROLLER_ID = 3, 101
 
 @dataclass(frozen=True, slots=True)
 class _Names:
-    """The attributes in which a resource or module states the cluster. per_zone: `brokers` counts those of a zone."""
+    """The attributes in which a resource or module states the cluster.
+
+    per_zone: `brokers` counts those of a zone.
+    """
 
     brokers: str
     subnets: str
@@ -164,7 +167,7 @@ def _read_cluster(module: Module, cluster: Block, names: _Names, description: De
     is_kraft = "kraft" in version.lower() or (version_of(version) or (0, 0)) >= (4, 0)
     members = [(number, "broker" if is_kraft else "", settings) for number in range(1, brokers + 1)]
     first = max(_FIRST_CONTROLLER_ID, brokers + 1)
-    members += [(first + number, "controller", settings) for number in range(_QUORUM * is_kraft)]
+    members += [(first + number, "controller", settings) for number in range(_QUORUM if is_kraft else 0)]
     description.nodes, description.zookeepers = counted_nodes(source, members), None if is_kraft else _QUORUM
     spread_over_zones(description, zones, cluster.origin)
     description.notes.append(

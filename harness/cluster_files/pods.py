@@ -43,7 +43,9 @@ _POD_INDEX = "apps.kubernetes.io/pod-index"
 class Container:
     """One container of a workload.
 
-    service: the container in its first pod. own: its part of the manifest. pod: the pod's spec.
+    service: the container in its first pod.
+    own: its part of the manifest.
+    pod: the pod's spec.
     """
 
     service: Service
@@ -148,7 +150,10 @@ def _disk(pod: Any, workload: Any, replicas: int) -> Disk:
 
 
 def pod_volumes(container: Any, pod: Any, workload: Any = None, is_pinned: bool = False) -> dict[str, str | None]:
-    """`Service.volumes`. is_pinned: the pod always runs on the same machine."""
+    """`Service.volumes`.
+
+    is_pinned: the pod always runs on the same machine.
+    """
     places = {
         text_at(volume, "name"): _place(volume, is_pinned)
         for volume in list_at(pod, "volumes")

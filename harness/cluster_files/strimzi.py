@@ -121,9 +121,10 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
                 f"{source}: neither spec.zookeeper nor a KafkaNodePool is here; {replicas} nodes "
                 "that are both broker and controller are assumed"
             )
-    for role in () if on_zookeeper else _ROLES:
-        if not any(role in roles for _, roles, _ in members):
-            raise PropertyError(f"{origin_of(cluster)}: no KafkaNodePool has the role {role}; give all pools")
+    if not on_zookeeper:
+        for role in _ROLES:
+            if not any(role in roles for _, roles, _ in members):
+                raise PropertyError(f"{origin_of(cluster)}: no KafkaNodePool has the role {role}; give all pools")
     description.nodes, description.is_whole = counted_nodes(source, members), True
     of_brokers = [pool["spec"] for pool in pools if list_at(pool, "spec", "roles") == ["broker"]]
     if on_zookeeper and (not pools or annotations["node-pools"] == "disabled"):

@@ -20,7 +20,11 @@ LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
 class Text(str):
-    """A scalar with its position. source: its file. line: its first line, counted from 1."""
+    """A scalar with its position.
+
+    source: its file.
+    line: its first line, counted from 1.
+    """
 
     source: str
     line: int

@@ -33,7 +33,8 @@ _SHOWN, _ORDERS = 20, 10
 def write_history_report(path: Path, operations: Iterable[HistoryOp], checked: dict[str, Any]) -> Path:
     """Write the report for a history that was checked against a model. Return the file.
 
-    operations: all lines of the history. checked: the result of the check, as `fencepost check --json` prints it.
+    operations: all lines of the history.
+    checked: the result of the check, as `fencepost check --json` prints it.
     Raises HistoryError or StoreError.
     """
     lines = list(operations)

@@ -66,9 +66,10 @@ def _experiments(
     past, time_us = causes.past, violation["time_us"]
     faults = {fault.fault or 0 for fault in past.faults if fault.time_us <= time_us}
     changes = list(variations(result.spec, past, time_us))
+    if len(faults) > MAX_FAULTS:
+        return [], len(changes)
     tried = [
-        try_variation(change, violation["rule"], faults, budget) if budget.left > 0 else None
-        for change in (changes if len(faults) <= MAX_FAULTS else ())
+        try_variation(change, violation["rule"], faults, budget) if budget.left > 0 else None for change in changes
     ]
     experiments = [one for one in tried if one is not None]
     return experiments, len(changes) - len(experiments)

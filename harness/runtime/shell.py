@@ -34,7 +34,8 @@ class Finished:
 
     code: the exit code, negative for a signal; None if the command was killed at its time limit or `sh` did not start.
     no_result: why the code says nothing about what the command was to do, such as "did not end within 60 s"; or None.
-    stdout, stderr: the end of each output. is_truncated: whether the start of `stdout` is missing.
+    stdout, stderr: the end of each output.
+    is_truncated: whether the start of `stdout` is missing.
     """
 
     code: int | None
@@ -46,7 +47,11 @@ class Finished:
 
 @dataclass(frozen=True, slots=True)
 class ShellCommand:
-    """A user's command line. option: such as "--setup". Raises InputError if it is empty or `sh` cannot parse it."""
+    """A user's command line.
+
+    option: such as "--setup".
+    Raises InputError if it is empty or `sh` cannot parse it.
+    """
 
     option: str
     text: str = field(repr=False)
@@ -72,7 +77,10 @@ class ShellCommand:
         return _PLACEHOLDER.findall(self.text)
 
     def words(self, values: Mapping[str, str]) -> list[str]:
-        """Return the arguments for `subprocess`. values: placeholder's name -> value; other braces stay as they are."""
+        """Return the arguments for `subprocess`.
+
+        values: placeholder's name -> value; other braces stay as they are.
+        """
         return ["sh", "-c", "--", _substituted(self.text, values)]
 
     def run(
@@ -87,8 +95,10 @@ class ShellCommand:
     ) -> Finished:
         """Run the command without input. At the time limit it is killed with its children; otherwise they continue.
 
-        environment: all variables; by default, those of this process. keep_bytes: how much of `stdout` is kept.
-        merges_output: `stdout` gets both outputs. survives_interrupt: the command continues after Ctrl-C.
+        environment: all variables; by default, those of this process.
+        keep_bytes: how much of `stdout` is kept.
+        merges_output: `stdout` gets both outputs.
+        survives_interrupt: the command continues after Ctrl-C.
         """
         # The output goes to files, because a background process would keep a pipe open.
         with tempfile.TemporaryFile() as stdout, tempfile.TemporaryFile() as stderr:

@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from fencepost.harness.analysis.causes.steps import ACTED_ON, HANDLING
 from fencepost.harness.analysis.sentences import plain_message
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.screen import Row, Screen
@@ -54,16 +53,17 @@ def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
     for number, step in enumerate(steps, 1):
         is_mistake = step["kind"] == "contrary"
         if is_mistake and step is mistakes[-1]:
-            rank, first_rank = Rank.LAST_MISTAKE, Rank.LAST_MISTAKE_REMARK
+            rank, main_rank = Rank.LAST_MISTAKE, Rank.LAST_MISTAKE_REMARK
         elif is_mistake:
-            rank, first_rank = Rank.STEP, Rank.MISTAKE_REMARK
+            rank, main_rank = Rank.STEP, Rank.MISTAKE_REMARK
         else:
-            rank, first_rank = Rank.FAULT_STEP if step["kind"] == "fault" else Rank.STEP, Rank.STEP_REMARK
+            rank, main_rank = Rank.FAULT_STEP if step["kind"] == "fault" else Rank.STEP, Rank.STEP_REMARK
         row = screen.listed("because", [f"{number}. {step['words']}"], rank, hang=3)
-        first = next((remark for remark in step["remarks"] if not remark.startswith((HANDLING, ACTED_ON))), None)
-        for remark in step["remarks"]:
-            rank = first_rank if remark is first else Rank.STEP_REMARK
-            if remark.startswith(ACTED_ON) and step in (*mistakes[-1:], steps[-1]):
+        # Earlier releases did not store which remark matters most.
+        main = step.get("main_remark", next(iter(step["remarks"]), None))
+        for place, remark in enumerate(step["remarks"]):
+            rank = main_rank if remark == main else Rank.STEP_REMARK
+            if place == 0 and step.get("has_trigger") and step in (*mistakes[-1:], steps[-1]):
                 rank = Rank.LAST_MISTAKE_REMARK
             screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
 

@@ -26,9 +26,11 @@ _MOST_UNHANDLED = 3
 
 
 class VirtualCluster(DeployedCluster):
-    """prepared: what it begins with, or None. salt: the key of the hashes in the history.
+    """A cluster whose application runs in virtual time.
 
-    The other arguments are those of `DeployedCluster`. observed: what the processes have done so far.
+    prepared: what it begins with, or None.
+    salt: the key of the hashes in the history. The other arguments are those of `DeployedCluster`.
+    observed: what the processes have done so far.
     """
 
     server: VirtualServer
@@ -61,8 +63,9 @@ class VirtualCluster(DeployedCluster):
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, *details: object) -> None:
-        for supervisor in self._started if error_type is not None else ():
-            supervisor.kill()
+        if error_type is not None:
+            for supervisor in self._started:
+                supervisor.kill()
         super().__exit__(error_type, *details)
 
     def new_supervisor(self, command: Command, instances: Sequence[int]) -> VirtualSupervisor:

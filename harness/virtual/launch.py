@@ -36,7 +36,10 @@ _REPLACES_PATH = re.compile(r"\bPYTHONPATH=(?!.*\$\{?PYTHONPATH)")
 
 
 class Descriptors(NamedTuple):
-    """The files of a new process. stack: it writes its stack there if it is stopped for what it does."""
+    """The files of a new process.
+
+    stack: it writes its stack there if it is stopped for what it does.
+    """
 
     channel: int
     stack: int
@@ -57,7 +60,11 @@ class Invocation(NamedTuple):
 
 
 class Child(NamedTuple):
-    """pid: also the id of its process group. wait: waits for its end, and returns its exit code or minus its signal."""
+    """A process of the application that has been started.
+
+    pid: also the id of its process group.
+    wait: waits for its end, and returns its exit code or minus its signal.
+    """
 
     pid: int
     wait: Callable[[], int]
@@ -92,7 +99,10 @@ def boot_variables(task: Mapping[str, object], environment: Mapping[str, str] = 
 def launch_command(
     program: Invocation, libraries: Sequence[str], variables: Mapping[str, str], files: Descriptors
 ) -> Child:
-    """A `Launch` of a command. libraries: what a fork server imports."""
+    """A `Launch` of a command.
+
+    libraries: what a fork server imports.
+    """
     if not _is_python(program.words[0]):
         return launch_directly(program, False, variables, files)
     if os.path.basename(program.words[0]) == "faststream":
@@ -106,7 +116,10 @@ def launch_command(
 
 
 def launch_directly(program: Invocation, has_terminal: bool, variables: Mapping[str, str], files: Descriptors) -> Child:
-    """A `Launch` without a fork server. has_terminal: it uses our own input and output, for a debugger."""
+    """A `Launch` without a fork server.
+
+    has_terminal: it uses our own input and output, for a debugger.
+    """
     process = _start(
         program,
         variables,

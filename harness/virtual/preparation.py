@@ -29,7 +29,11 @@ _NOT_COPIED = {
 
 @dataclass(slots=True)
 class Prepared:
-    """What a setup has left. records: by topic and partition. failures, output: of a setup that has failed."""
+    """What a setup has left.
+
+    records: by topic and partition.
+    failures, output: of a setup that has failed.
+    """
 
     topics: list[Topic] = field(default_factory=list)
     records: list[tuple[str, int, list[ClientRecord]]] = field(default_factory=list)
@@ -45,7 +49,11 @@ class Prepared:
 
 
 def prepare(deployment: Deployment, output: int | None, run: Run, watch: ProgressListener) -> Prepared | None:
-    """Run the setup, if there is one. output: as that of `Plan`. Raises InputError."""
+    """Run the setup, if there is one.
+
+    output: as that of `Plan`.
+    Raises InputError.
+    """
     if deployment.setup is None:
         return None
     began_ms = time.time_ns() // 1_000_000

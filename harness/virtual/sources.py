@@ -19,7 +19,11 @@ _NOT_SOURCES = ("__pycache__", "node_modules", "site-packages")
 
 
 class Sources(NamedTuple):
-    """digest: a hash of the files' names and contents. libraries: those of `_LIBRARIES` that they import."""
+    """The application's source files, as far as a replay must know them.
+
+    digest: a hash of the files' names and contents.
+    libraries: those of `_LIBRARIES` that they import.
+    """
 
     digest: str
     libraries: tuple[str, ...]

@@ -29,7 +29,12 @@ _KEY_BYTES = 32
 
 
 class StoredCommand(NamedTuple):
-    """arguments: those of `fencepost`. directory: where it was started. sources: the digest of the application's."""
+    """What `command.json` keeps, so that a replay can run the application again.
+
+    arguments: those of `fencepost`.
+    directory: where it was started.
+    sources: the digest of the application's.
+    """
 
     arguments: list[str]
     directory: str

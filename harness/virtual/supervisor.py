@@ -31,7 +31,8 @@ from fencepost.histories.event import Event
 class Observed:
     """What the processes of a run have done, beside their requests.
 
-    unsupported: the message about what cannot be simulated. shared_files: those written outside the run's directory.
+    unsupported: the message about what cannot be simulated.
+    shared_files: those written outside the run's directory.
     results: the pickles of what a test's coroutine has returned or raised, by instance.
     changes: the last pickle of what it has changed in the test's objects, by instance and start.
     output: if it is set, it gets all that they write, by the number of the stream.
@@ -54,7 +55,11 @@ class LeftDebugger(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Launcher:
-    """launch: returns what starts a command. debug_us: from when each instance stops in the debugger, or None."""
+    """How the instances of an application are started in virtual time.
+
+    launch: returns what starts a command.
+    debug_us: from when each instance stops in the debugger, or None.
+    """
 
     launch: Callable[[Invocation], Launch]
     debug_us: int | None = None
@@ -82,7 +87,10 @@ class _Supervised:
 
 
 class VirtualSupervisor(Supervisor):
-    """Runs the instances in lockstep with the cluster. observed: is filled while they run."""
+    """Runs the instances in lockstep with the cluster.
+
+    observed: is filled while they run.
+    """
 
     starved_share = 0.0
 
@@ -112,8 +120,9 @@ class VirtualSupervisor(Supervisor):
     def start(self) -> None:
         if what := why_not_python(self._command.words_with({})):
             self._refuse(what)
-        for instance in self._instances.values() if not self.has_ended else ():
-            self._look_after(instance)
+        if not self.has_ended:
+            for instance in self._instances.values():
+                self._look_after(instance)
         self._virtual.watchers.append(self._watch)
         if self._launcher.debug_us is not None:
             delay_us = max(0, self._launcher.debug_us - self._virtual.now_us)
@@ -154,7 +163,9 @@ class VirtualSupervisor(Supervisor):
         if not (self._is_closing or self.has_ended):
             self._look()
         debug_us = self._launcher.debug_us
-        for instance in self._instances.values() if debug_us is not None and debug_us <= self._virtual.now_us else ():
+        if debug_us is None or not debug_us <= self._virtual.now_us:
+            return
+        for instance in self._instances.values():
             if isinstance(instance.process, _Supervised) and instance.number not in self._debugged:
                 self._debugged.add(instance.number)
                 # It is not woken up for this, which would change the run.

@@ -31,10 +31,14 @@ _present: set[tuple[str, str]] = set()
 
 @dataclass
 class VirtualTime(Time):
-    """deployment, sources, directory: the application, its code, and where it was started.
+    """Makes the clusters of `exec --virtual-time`, and repeats their runs.
 
-    arguments: the command line of Fencepost for `replay`, or None. salt: the key of the hashes in a history.
-    prepared: what the first setup has left. debug_us: when to stop in the debugger. observed: of the last run.
+    deployment, sources, directory: the application, its code, and where it was started.
+    arguments: the command line of Fencepost for `replay`, or None.
+    salt: the key of the hashes in a history.
+    prepared: what the first setup has left.
+    debug_us: when to stop in the debugger.
+    observed: of the last run.
     """
 
     deployment: Deployment
@@ -110,7 +114,10 @@ class VirtualTime(Time):
 
 
 def in_virtual_time(plan: Plan, arguments: list[str] | None = None) -> Plan:
-    """Return the plan with the application inside the simulation. arguments: those of `fencepost`, for `replay`."""
+    """Return the plan with the application inside the simulation.
+
+    arguments: those of `fencepost`, for `replay`.
+    """
     deployment = plan.deployment
     salt = KNOWN_SALT if deployment.keeps_records else secrets.token_hex(16)
     time = VirtualTime(deployment, read_sources(deployment), os.getcwd(), arguments, plan.output, salt)

@@ -5,6 +5,7 @@ from dataclasses import fields
 from typing import Any, NamedTuple, cast
 
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.broker.kafka_apis import KafkaApis
@@ -326,7 +327,7 @@ class SimulatedCluster(DiskFaults):
 
     def replicas_of(self, partition: str) -> list[int]:
         """The partition's replicas, by the image of the first running broker that knows it."""
-        topic, _, index = partition.rpartition("-")
+        topic, index = split_partition(partition)
         for broker in self.running_brokers().values():
             image = broker.image
             state = image.partitions.get((image.topics.get(topic, ""), int(index)))

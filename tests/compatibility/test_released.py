@@ -44,7 +44,7 @@ def test_a_stored_run_can_be_read(name: str) -> None:
 @pytest.mark.parametrize("name", RUNS)
 def test_a_stored_run_can_be_checked_replayed_and_converted(command: Command, name: str) -> None:
     code, out, _ = command("check", f"store/{name}", "--json")
-    assert code in (0, 1, 2)
+    assert (code, json.loads(out)["verdict"]) == (1, stored_results(FORMAT_1 / name)["verdict"])
     assert not [note for checker in json.loads(out)["checkers"] for note in checker["notes"] if "Error" in note]
     # The model may have changed since: then the stored run is shown, and the code is 2.
     code, out, _ = command("replay", f"store/{name}")

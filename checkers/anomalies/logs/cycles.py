@@ -14,7 +14,7 @@ from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.anomalies.transactions.analysis import metered
 from fencepost.checkers.anomalies.transactions.cycles import find_cycles
 from fencepost.checkers.anomalies.transactions.explanation import explain
-from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, Evidence
+from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, EdgeReason
 from fencepost.checkers.core.budget import Budget
 from fencepost.histories.event import FAIL
 from fencepost.histories.notation import literal
@@ -47,7 +47,7 @@ def _link_polls(
             for record in records:
                 writer = view.writers.get(key, {}).get(record.value)
                 if writer is not None and writer.type != FAIL and not view.is_resent(key, record.value):
-                    graph.link(place[writer.number], node, WR, Evidence(key, record.value))
+                    graph.link(place[writer.number], node, WR, EdgeReason(key, record.value))
 
 
 def _link_sends(view: LogView, graph: DependencyGraph, place: dict[int, int]) -> None:
@@ -61,11 +61,11 @@ def _link_sends(view: LogView, graph: DependencyGraph, place: dict[int, int]) ->
                 previous = None
                 continue
             if previous is not None:
-                graph.link(place[previous[0].number], place[writer.number], WW, Evidence(key, previous[1], value))
+                graph.link(place[previous[0].number], place[writer.number], WW, EdgeReason(key, previous[1], value))
             previous = writer, value
 
 
-def _wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
+def _wording(kind: int, evidence: EdgeReason, before: str, after: str) -> str:
     key, value, following, _ = evidence
     if kind == WW:
         return f"{before} sent {literal(value)} to log {key} right before {after}'s {literal(following)}"

@@ -117,17 +117,17 @@ def _assignment(call: Call) -> LogOperation:
     keys = value if isinstance(value, list | tuple) else [] if value is None else [value]
     rewinds = any(extra.get("seek-to-beginning?") for extra in (call.extra_invoke, call.extra_ok))
     return LogOperation(
-        call.index,
-        call.process,
-        call.type,
-        call.call,
-        call.ret,
-        call.f,
-        {},
-        {},
-        tuple([str(hashable(key)) for key in keys]),
-        (),
-        rewinds,
+        number=call.index,
+        process=call.process,
+        type=call.type,
+        call=call.call,
+        ret=call.ret,
+        f=call.f,
+        sends={},
+        polls={},
+        assigned=tuple([str(hashable(key)) for key in keys]),
+        rebalanced=(),
+        rewinds=rewinds,
     )
 
 
@@ -144,18 +144,18 @@ def _transaction(call: Call) -> LogOperation:
     if call.f == "send" and call.type != FAIL and not sends and not has_poll:
         raise wrong_shape(call, 'have a value such as [["send", key, value]]', value)
     return LogOperation(
-        call.index,
-        call.process,
-        call.type,
-        call.call,
-        call.ret,
-        call.f,
-        sends,
-        polls,
-        None,
-        tuple(_rebalanced(call.extra_ok.get("rebalance-log"))),
-        False,
-        has_poll or (call.f == "poll" and not sends),
+        number=call.index,
+        process=call.process,
+        type=call.type,
+        call=call.call,
+        ret=call.ret,
+        f=call.f,
+        sends=sends,
+        polls=polls,
+        assigned=None,
+        rebalanced=tuple(_rebalanced(call.extra_ok.get("rebalance-log"))),
+        rewinds=False,
+        has_poll=has_poll or (call.f == "poll" and not sends),
     )
 
 
@@ -185,8 +185,11 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
             elif f == "poll":
                 has_poll = True
                 (by_key,) = rest or [None]
-                for key, records in () if by_key in (None, []) else by_key.items():
-                    polls.setdefault(str(hashable(key)), []).extend(map(_polled, () if records is None else records))
+                if by_key not in (None, []):
+                    for key, records in by_key.items():
+                        polls.setdefault(str(hashable(key)), []).extend(
+                            map(_polled, () if records is None else records)
+                        )
             elif not isinstance(spelling, str):
                 raise ValueError
         except (TypeError, ValueError, AttributeError):
@@ -202,10 +205,13 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
 
 def _rebalanced(log: Any) -> Iterator[str]:
     """Yield the keys of a rebalance log, which is a list of objects that each have a list of `keys`."""
-    for rebalance in log if isinstance(log, list) else ():
+    if not isinstance(log, list):
+        return
+    for rebalance in log:
         keys = rebalance.get("keys") if isinstance(rebalance, dict) else None
-        for key in keys if isinstance(keys, list) else ():
-            yield str(hashable(key))
+        if isinstance(keys, list):
+            for key in keys:
+                yield str(hashable(key))
 
 
 def _polled(record: Any) -> Record:

@@ -27,7 +27,8 @@ def evidence_of(history: Observations, spend: Spend) -> Evidence:
     for place, key, value, source in paced(history.reads, spend):
         if source is None or source == place:  # a list may show other writers before its last element
             writers = history.writers.get(key, {})
-            observing += any(writers.get(element, place) != place for element in reversed(history.seen(value)))
+            if any(writers.get(element, place) != place for element in reversed(history.seen(value))):
+                observing += 1
         elif source != INITIAL:
             observing += 1
     evidence.leave_out(

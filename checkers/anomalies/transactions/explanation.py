@@ -5,12 +5,12 @@ from typing import Any
 
 from fencepost.checkers.anomalies.report import CONTRADICTION, Anomaly
 from fencepost.checkers.anomalies.transactions.cycles import Cycle
-from fencepost.checkers.anomalies.transactions.graph import EDGE_NAMES, PROCESS, REALTIME, DependencyGraph, Evidence
+from fencepost.checkers.anomalies.transactions.graph import EDGE_NAMES, PROCESS, REALTIME, DependencyGraph, EdgeReason
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.escaping import printable
 
 #: (edge kind, evidence, name of the earlier transaction, name of the later one) -> the reason for the edge.
-Wording = Callable[[int, Evidence, str, str], str]
+Wording = Callable[[int, EdgeReason, str, str], str]
 
 
 def explain(graph: DependencyGraph, cycle: Cycle, wording: Wording) -> Anomaly:
@@ -25,7 +25,7 @@ def explain(graph: DependencyGraph, cycle: Cycle, wording: Wording) -> Anomaly:
     for place, kind in enumerate(cycle.edges):
         following = (place + 1) % len(names)
         before, after = names[place], names[following]
-        evidence = graph.evidence.get((cycle.nodes[place], cycle.nodes[following], kind), Evidence(None, None))
+        evidence = graph.evidence.get((cycle.nodes[place], cycle.nodes[following], kind), EdgeReason(None, None))
         if kind == PROCESS:
             why = f"process {transactions[place].process} ran it before {after}"
         elif kind == REALTIME:

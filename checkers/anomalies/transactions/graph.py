@@ -58,7 +58,7 @@ class Node(Protocol):
         """Describe its micro-operations."""
 
 
-class Evidence(NamedTuple):
+class EdgeReason(NamedTuple):
     """The reason for a data edge.
 
     key, value: the version that the earlier transaction wrote or read.
@@ -85,10 +85,10 @@ class DependencyGraph:
         self._spend = spend
         self.transactions = transactions
         self.edges: dict[int, dict[int, int]] = {}
-        self.evidence: dict[tuple[int, int, int], Evidence] = {}
+        self.evidence: dict[tuple[int, int, int], EdgeReason] = {}
         self._junctions = 0
 
-    def link(self, before: int, after: int, kind: int, evidence: Evidence | None = None) -> None:
+    def link(self, before: int, after: int, kind: int, evidence: EdgeReason | None = None) -> None:
         """Add an edge, or a kind to it. A transaction is never linked to itself."""
         if before != after:
             out = self.edges.setdefault(before, {})
@@ -98,7 +98,7 @@ class DependencyGraph:
                 if evidence is not None:
                     self.evidence[before, after, kind] = evidence
 
-    def link_overwriters(self, readers: Iterable[int], writers: Mapping[int, Evidence]) -> None:
+    def link_overwriters(self, readers: Iterable[int], writers: Mapping[int, EdgeReason]) -> None:
         """Add an rw edge from each reader of a version to each other transaction that overwrote it."""
         distinct = dict.fromkeys(readers)
         both = [node for node in distinct if node in writers]
@@ -107,7 +107,7 @@ class DependencyGraph:
             self._link_disjoint(both, [node for node in writers if node not in distinct], writers)
             self._link_each_other(both, writers)
 
-    def _link_each_other(self, nodes: list[int], evidence: Mapping[int, Evidence]) -> None:
+    def _link_each_other(self, nodes: list[int], evidence: Mapping[int, EdgeReason]) -> None:
         """Link the nodes half against half, because a single junction would link each node to itself."""
         if len(nodes) > 1:
             halves = nodes[: len(nodes) // 2], nodes[len(nodes) // 2 :]
@@ -115,7 +115,7 @@ class DependencyGraph:
                 self._link_disjoint(half, other, evidence)
                 self._link_each_other(half, evidence)
 
-    def _link_disjoint(self, readers: list[int], writers: list[int], evidence: Mapping[int, Evidence]) -> None:
+    def _link_disjoint(self, readers: list[int], writers: list[int], evidence: Mapping[int, EdgeReason]) -> None:
         if len(readers) * len(writers) - len(readers) - len(writers) <= JUNCTION_SAVES:
             for reader in readers:
                 for writer in writers:

@@ -15,7 +15,7 @@ from fencepost.checkers.anomalies.transactions.conclusion import DEFAULT_MODELS,
 from fencepost.checkers.anomalies.transactions.consistency import PROCESS, VISIBILITY, forbidden
 from fencepost.checkers.anomalies.transactions.exact.levels import decide_levels
 from fencepost.checkers.anomalies.transactions.exact.problem import problem_of
-from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, Evidence
+from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, EdgeReason
 from fencepost.checkers.anomalies.transactions.list_order import (
     Elements,
     ListOrder,
@@ -127,7 +127,7 @@ def _graph(order: ListOrder, budget: Budget) -> DependencyGraph:
     possible = order.history.possible
     graph = DependencyGraph(possible, budget.spend)
     readers: dict[tuple[Any, Elements], list[int]] = {}
-    overwriters: dict[tuple[Any, Elements], dict[int, Evidence]] = {}
+    overwriters: dict[tuple[Any, Elements], dict[int, EdgeReason]] = {}
     for node, transaction in enumerate(metered(possible, budget)):
         for f, key, value in transaction.operations:
             writers = order.history.writers.get(key, {})
@@ -135,19 +135,19 @@ def _graph(order: ListOrder, budget: Budget) -> DependencyGraph:
                 readers.setdefault((key, value[-1:]), []).append(node)
                 writer = writers.get(value[-1]) if value else None
                 if writer is not None:
-                    graph.link(writer, node, WR, Evidence(key, value[-1]))
+                    graph.link(writer, node, WR, EdgeReason(key, value[-1]))
                 continue
             preceding = order.preceding(key, value)
             if preceding and preceding[0] in writers:
-                graph.link(writers[preceding[0]], node, WW, Evidence(key, preceding[0], value))
-            overwriters.setdefault((key, preceding), {}).setdefault(node, Evidence(key, preceding, value))
+                graph.link(writers[preceding[0]], node, WW, EdgeReason(key, preceding[0], value))
+            overwriters.setdefault((key, preceding), {}).setdefault(node, EdgeReason(key, preceding, value))
     for version, nodes in paced(readers.items(), budget.spend):
         if version in overwriters:
             graph.link_overwriters(nodes, overwriters[version])
     return graph
 
 
-def wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
+def wording(kind: int, evidence: EdgeReason, before: str, after: str) -> str:
     """Explain a data edge between list transactions."""
     key, value, following, _ = evidence
     if kind == WW:

@@ -145,7 +145,9 @@ def aborted_reads(history: Observations) -> Iterator[Anomaly]:
         return
     for place, key, value, _ in history.reads:
         failed = history.failed_writers.get(key)
-        for element in history.seen(value) if failed else ():
+        if not failed:
+            continue
+        for element in history.seen(value):
             if failed and element in failed:
                 reader, writer = history.possible[place], failed[element]
                 yield Anomaly(

@@ -27,7 +27,7 @@ from fencepost.checkers.anomalies.transactions.consistency import (
 )
 from fencepost.checkers.anomalies.transactions.exact.levels import decide_levels
 from fencepost.checkers.anomalies.transactions.exact.problem import KnownOrders, problem_of
-from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, Evidence
+from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, EdgeReason
 from fencepost.checkers.anomalies.transactions.observations import (
     INITIAL,
     Observations,
@@ -251,7 +251,7 @@ def _reads_graph(history: Observations, budget: Budget) -> DependencyGraph:
     graph = DependencyGraph(history.possible, budget.spend)
     for node, key, value, source in paced(history.reads, budget.spend):
         if source is not None and source != INITIAL and value not in history.intermediate.get(key, ()):
-            graph.link(source, node, WR, Evidence(key, value))
+            graph.link(source, node, WR, EdgeReason(key, value))
     return graph
 
 
@@ -286,19 +286,19 @@ def _link_versions(
     """
     follows_written = {following for version in later if version in writers for following in later[version]}
     for version, following_versions in later.items():
-        overwriters: dict[int, Evidence] = {}
+        overwriters: dict[int, EdgeReason] = {}
         for following, because in following_versions.items():
             node = writers.get(following)
             if node is None or (version == initial and following in follows_written):
                 continue
-            overwriters[node] = evidence = Evidence(key, version, following, because)
+            overwriters[node] = evidence = EdgeReason(key, version, following, because)
             if version in writers:
                 graph.link(writers[version], node, WW, evidence)
         if version in readers:
             graph.link_overwriters(readers[version], overwriters)
 
 
-def wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
+def wording(kind: int, evidence: EdgeReason, before: str, after: str) -> str:
     """Explain a data edge between register transactions."""
     key, value, following, because = evidence
     later = because or "a later version"

@@ -114,7 +114,16 @@ def _transaction(call: Call, write: str, order_field: str) -> Transaction:
         value = call.argument
     operations = _micro_operations(call, value, write, with_reads=call.type == OK)
     mismatch = _mismatch(call, operations, write) if call.type == OK else ""
-    return Transaction(call.index, call.process, call.type, call.call, call.ret, operations, mismatch, position)
+    return Transaction(
+        number=call.index,
+        process=call.process,
+        type=call.type,
+        call=call.call,
+        ret=call.ret,
+        operations=operations,
+        mismatch=mismatch,
+        position=position,
+    )
 
 
 def _mismatch(call: Call, completed: list[MicroOperation], write: str) -> str:

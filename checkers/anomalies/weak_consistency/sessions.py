@@ -178,7 +178,9 @@ def _required_order(
     order = OrderConstraints(spend)
     for session in register.sessions.values():
         for found, decisive in ((constraints, True), (observed, False)):
-            for first, then in paced(found(session), spend) if found is not None else ():
+            if found is None:
+                continue
+            for first, then in paced(found(session), spend):
                 order.add(
                     node(first.value),
                     node(then.value),

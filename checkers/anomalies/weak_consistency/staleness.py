@@ -117,8 +117,9 @@ def _decided(operations: list[Operation], model: Model, budget: Budget) -> Analy
 def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None) -> list[Anomaly]:
     anomalies = []
     indexes: dict[tuple[Hashable, int | None], list[int]] = {}
-    for call in calls if analysis.counterexamples else ():
-        indexes.setdefault((call.process, call.ret), []).append(call.index)
+    if analysis.counterexamples:
+        for call in calls:
+            indexes.setdefault((call.process, call.ret), []).append(call.index)
     for key, counterexample in analysis.counterexamples:
         words = f"is older than {staleness}" if staleness is not None else "is impossible with any staleness"
         where = "" if key is None else f"key {literal(key)}: "

@@ -30,7 +30,11 @@ def began_after(reader: ApplicationReader, record: Stored) -> bool:
 
 
 def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence[Stored], topic: str) -> Blame:
-    """Explain why an input has two outputs. record: None for an id of a command. outputs: none for such ids."""
+    """Explain why an input has two outputs.
+
+    record: None for an id of a command.
+    outputs: none for such ids.
+    """
     allow = f"accept this with --allow duplicates{f':{topic}' if topic else ''}"
     deliveries = [] if record is None else _deliveries(reader, record)
     is_reread = len(deliveries) > 1

@@ -17,17 +17,23 @@ class Facts:
     """Ids, keys and values are keyed hashes, as in `app-records`.
 
     pipelines: [inputs, outputs]; each is topics with commas, or "" for `input_ids` or `output_ids`.
-    gaps: what the harness knows against VALID, such as a command that failed. gap_kinds: by their messages.
-    hosts: the node of each instance. healed_us: the times at which the user ended all faults.
+    gaps: what the harness knows against VALID, such as a command that failed.
+    gap_kinds: by their messages.
+    hosts: the node of each instance.
+    healed_us: the times at which the user ended all faults.
     first_event, last_event: requests before and after them are not the application's, nor are those of `own_client`.
     ended_us: when it exited or was asked to stop; None if that is not known, and progress is not checked.
-    was_stopped: it did not end by itself. must_catch_up: it was to run until it had caught up.
-    is_service: it was to run until it is stopped. has_failed: one of its processes exited with an error.
-    baseline: topic -> the [key, value] pairs of a run without faults. verified: the exit code of `--verify`.
+    was_stopped: it did not end by itself.
+    must_catch_up: it was to run until it had caught up.
+    is_service: it was to run until it is stopped.
+    has_failed: one of its processes exited with an error.
+    baseline: topic -> the [key, value] pairs of a run without faults.
+    verified: the exit code of `--verify`.
     has_verify: `--verify` was given, so `verified` must be known.
     is_assertion: `verified` stands for an assertion of a test.
     doubt: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
-    committing: the groups that commit offsets in a run without faults. fed: the topics of `--feed`.
+    committing: the groups that commit offsets in a run without faults.
+    fed: the topics of `--feed`.
     services: the name of each instance's service, if they have names.
     """
 
@@ -98,5 +104,8 @@ def _listed(topics: str) -> list[str]:
 
 
 def instance_name(number: int, service: str) -> str:
-    """Return how messages name an instance. service: the name of its service, or nothing."""
+    """Return how messages name an instance.
+
+    service: the name of its service, or nothing.
+    """
     return f"instance {number} ({service})" if service else f"instance {number}"

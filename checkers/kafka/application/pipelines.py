@@ -19,6 +19,7 @@ from fencepost.checkers.kafka.application.rules import KEY_ORDER, REPEATED, SKIP
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Blame, Damage, reference
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 from fencepost.histories.event import Event
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 
 #: id -> its records. An id that a command has printed has None instead.
@@ -28,7 +29,10 @@ _IDLE_US = 5_000_000
 
 
 class Finding(NamedTuple):
-    """topics: an allowance for one of them accepts it."""
+    """Damage that a pipeline has done, with the rule that it breaks.
+
+    topics: an allowance for one of them accepts it.
+    """
 
     rule: Rule
     damage: Damage
@@ -38,13 +42,14 @@ class Finding(NamedTuple):
 def stored_in(reader: ApplicationReader, topics: list[str]) -> Iterator[Stored]:
     """Yield the committed records of these topics, partition after partition."""
     for partition in reader.of_topics(topics):
-        for offset, records, send in () if partition.log is None else partition.log.batches:
-            if send is not None and send in reader.contents and send.sent.index < reader.facts.last_event:
-                yield from (Stored(offset + place, send, place) for place in range(len(records)))
+        if partition.log is not None:
+            for offset, records, send in partition.log.batches:
+                if send is not None and send in reader.contents and send.sent.index < reader.facts.last_event:
+                    yield from (Stored(offset + place, send, place) for place in range(len(records)))
 
 
-def topic_of(record: Stored) -> str:
-    return str(record.send.sent.key).rpartition("-")[0]
+def stored_topic(record: Stored) -> str:
+    return topic_of(str(record.send.sent.key))
 
 
 def other_outputs(reader: ApplicationReader) -> list[str]:
@@ -68,7 +73,11 @@ def incomplete_output(reader: ApplicationReader, topics: list[str]) -> str | Non
 
 
 class Pipeline:
-    """The comparison of two sides. gaps: why the absence of damage proves nothing. compared: the number of inputs."""
+    """The comparison of two sides.
+
+    gaps: why the absence of damage proves nothing.
+    compared: the number of inputs.
+    """
 
     def __init__(self, reader: ApplicationReader, progress: Progress, sources: list[str], sinks: list[str], end: Event):
         self._reader, self._progress, self._sources, self._sinks, self._end = reader, progress, sources, sinks, end
@@ -87,8 +96,9 @@ class Pipeline:
 
     def _by_id(self, topics: list[str], printed: Sequence[str] | None, side: str) -> _ById:
         found: _ById = {}
-        for name in () if topics else printed or ():
-            found.setdefault(name, []).append(None)
+        if not topics:
+            for name in printed or ():
+                found.setdefault(name, []).append(None)
         for record in stored_in(self._reader, topics):
             own = self._reader.contents[record.send].ids[record.place]
             if own is None:
@@ -127,7 +137,7 @@ class Pipeline:
             )
             self.gaps.append(
                 f"{self._sink} has {count(strangers, 'id')} of no committed record of {self._source}; "
-                "check --key" + ", and that the consumer has isolation.level=read_committed" * has_aborts
+                "check --key" + (", and that the consumer has isolation.level=read_committed" if has_aborts else "")
             )
         for name in ambiguous:
             self._inputs.pop(name, None)
@@ -167,7 +177,7 @@ class Pipeline:
         for name, inputs in self._inputs.items():
             if len(self._outputs.get(name, ())) > len(inputs):
                 last = self._outputs[name][-1]
-                by_topic.setdefault("" if last is None else topic_of(last), []).append(name)
+                by_topic.setdefault("" if last is None else stored_topic(last), []).append(name)
         for topic, names in by_topic.items():
             copies = sorted(filter(None, self._outputs[names[0]]), key=lambda record: record.send.number)
             words = blame.repeated(self._reader, self._inputs[names[0]][0], copies[:2], topic)
@@ -195,7 +205,7 @@ class Pipeline:
             if later:
                 last[lane] = later[0]
             else:
-                late.setdefault(topic_of(copies[0]), []).append((name, copies[0], last[lane]))
+                late.setdefault(stored_topic(copies[0]), []).append((name, copies[0], last[lane]))
         for topic, found in late.items():
             _, early, passed = found[0]
             lead = (
@@ -279,8 +289,9 @@ class Pipeline:
         """Return the offset of the last input that has an output, by partition."""
         offsets = Counter[str | None]()
         for name, inputs in self._inputs.items():
-            for record in filter(None, inputs) if name in self._outputs else ():
-                offsets[record.send.sent.key] = max(offsets[record.send.sent.key], record.offset)
+            if name in self._outputs:
+                for record in filter(None, inputs):
+                    offsets[record.send.sent.key] = max(offsets[record.send.sent.key], record.offset)
         return offsets
 
     def _passed(self, missing: list[str]) -> list[str]:

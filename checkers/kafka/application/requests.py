@@ -36,8 +36,8 @@ class Window:
 class Group:
     """A consumer group of the application, by its successful requests.
 
-    membership: its joins, leaves and assignments. has_tried_to_commit: a commit was sent, whatever became of it,
-    in this run or in one without faults.
+    membership: its joins, leaves and assignments.
+    has_tried_to_commit: a commit was sent, whatever became of it, in this run or in one without faults.
     """
 
     name: str
@@ -52,10 +52,13 @@ class Group:
 class ApplicationReader(Reader):
     """It also takes all faults. It can be finished again after more events, to watch an application that still runs.
 
-    partitions: by key, without deleted topics. created: topic -> the index of its creation.
-    contents: of the sends that could be read. stops: instance -> its `node-stopped` events.
+    partitions: by key, without deleted topics.
+    created: topic -> the index of its creation.
+    contents: of the sends that could be read.
+    stops: instance -> its `node-stopped` events.
     open_transactions: instance -> the last send of a transaction that it has not ended.
-    timeouts_ms: the longest of each kind that the clients sent. commit_attempts: their invocations.
+    timeouts_ms: the longest of each kind that the clients sent.
+    commit_attempts: their invocations.
     expired: partition -> the offset below which the fault `retention` has deleted its records.
     """
 
@@ -152,8 +155,9 @@ class ApplicationReader(Reader):
             timeouts_ms = {"session": event.session_timeout_ms, "rebalance": event.rebalance_timeout_ms}
         else:
             timeouts_ms = {event.f: event.timeout_ms}
-        for kind, timeout_ms in timeouts_ms.items() if self.is_own(event) else ():
-            self.timeouts_ms[kind] = max(self.timeouts_ms.get(kind, 0), timeout_ms or 0)
+        if self.is_own(event):
+            for kind, timeout_ms in timeouts_ms.items():
+                self.timeouts_ms[kind] = max(self.timeouts_ms.get(kind, 0), timeout_ms or 0)
 
     @handles(OK)
     def _on_response(self, event: ev.AppRequest) -> None:
@@ -162,7 +166,16 @@ class ApplicationReader(Reader):
         match event:
             case ev.AppFetch() | ev.AppWait():
                 offsets = range(event.offset, event.batches[-1][2] if isinstance(event, ev.AppFetch) else event.offset)
-                read = Read(event, event, offsets, (), False, event.offset, event.instance, event.connection)
+                read = Read(
+                    asked=event,
+                    answer=event,
+                    offsets=offsets,
+                    records=(),
+                    may_skip=False,
+                    from_offset=event.offset,
+                    instance=event.instance,
+                    connection=event.connection,
+                )
                 self._partition(event.key).reads.append(read)
             case ev.AppFetchOffsets():  # it resolves a transaction whose acknowledgement is lost
                 self._commit(event, event)
@@ -187,15 +200,15 @@ class ApplicationReader(Reader):
         is_transactional = event.transactional_id is not None
         # Two producers can have one client id, but not one connection. After an abort, any order is right.
         send = self._sends[event.batch] = Send(
-            event,
-            (),
-            event.index,
-            event.acks,
-            f"producer {event.client_id!r:.60} of {self.facts.name_of(instance)}",
-            event.batch,
-            None if is_transactional else event.connection,
-            instance if self.is_own(event) else None,
-            len(self.stops.get(instance, ())) if self.is_own(event) else 0,
+            sent=event,
+            records=(),
+            number=event.index,
+            acks=event.acks,
+            producer=f"producer {event.client_id!r:.60} of {self.facts.name_of(instance)}",
+            name=event.batch,
+            channel=None if is_transactional else event.connection,
+            owner=instance if self.is_own(event) else None,
+            life=len(self.stops.get(instance, ())) if self.is_own(event) else 0,
             sequenced=None if event.producer is None else Sequenced(*event.producer),
             is_idempotent=event.producer is not None,
             is_transactional=is_transactional,
@@ -225,14 +238,17 @@ class ApplicationReader(Reader):
     def _on_commit(self, event: ev.AppCommit) -> None:
         if self.is_own(event):
             self._group(event).has_tried_to_commit = True
-            self.commit_attempts += [event] * (event.type == INVOKE)
+            if event.type == INVOKE:
+                self.commit_attempts.append(event)
         if event.type == OK and event.producer is not None:
             self._pending.setdefault(tuple(event.producer), []).append(event)
         elif event.type == OK:
             self._commit(event, event)
 
     def _commit(self, commit: ev.AppCommit | ev.AppFetchOffsets | ev.OffsetCommitAccepted, done: Event) -> None:
-        for key, offset in commit.offsets.items() if commit.index < self.facts.last_event else ():
+        if commit.index >= self.facts.last_event:
+            return
+        for key, offset in commit.offsets.items():
             known = self._partition(key).commits.get(commit.key)
             if offset >= 0 and not (known and known[-1].offset == offset):
                 self._partition(key).commits.setdefault(commit.key, []).append(Commit(offset, done))

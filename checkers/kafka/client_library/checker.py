@@ -92,7 +92,7 @@ class ClientLibrary(BaseChecker):
 
     def _applies(self, rule: Rule) -> bool:
         is_about_faults = rule in (*RECOVERS.values(), *FAILS_OVER.values())
-        return self._facts.lack(rule) is None and (self._facts.has_faults or not is_about_faults)
+        return self._facts.why_not_applicable(rule) is None and (self._facts.has_faults or not is_about_faults)
 
     def _damage_by_the_cluster(self) -> Iterator[Damage]:
         """Yield what the requests and responses show against the cluster or a setting. Note the library's mistakes."""

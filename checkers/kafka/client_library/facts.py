@@ -49,7 +49,7 @@ class ClientFacts:
     def instances(self, role: Role) -> list[int]:
         return [instance for instance, own in enumerate(self.roles) if own == role]
 
-    def lack(self, rule: Rule) -> str | None:
+    def why_not_applicable(self, rule: Rule) -> str | None:
         """Return why a guarantee is not applicable, if it is not."""
         role, _, needs = GUARANTEES[rule]
         missing = next((feature for feature in (*ROLE_NEEDS[role], *needs) if feature in self.unsupported), None)

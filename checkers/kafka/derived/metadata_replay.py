@@ -44,11 +44,8 @@ class MetadataReplay:
 
     def take(self, event: Event, view: MetadataView) -> None:
         """Apply the records of a `metadata-applied` that were new to the view."""
-        updates = [
-            (offset, name, value)
-            for change in (view.changes.order if view.changes else ())
-            for offset, name, value in _rows_of_change(change)
-        ]
+        changes = view.changes.order if view.changes else ()
+        updates = [(offset, name, value) for change in changes for offset, name, value in _rows_of_change(change)]
         merged = iter(updates)
         update = next(merged, None)
         for offset, kind, fields in view.new_records:

@@ -30,7 +30,8 @@ Conversion = Callable[[Call], Operation | None]
 class Reader:
     """Converts calls to the operations of one model.
 
-    model: the model's name. functions: the conversion of each function; common synonyms of the names also match.
+    model: the model's name.
+    functions: the conversion of each function; common synonyms of the names also match.
     fields: the extra fields that the model reads.
     repeating: functions whose completion repeats the argument, in addition to `REPEATING`.
     validate: raises HistoryError if the calls do not fit together.

@@ -52,9 +52,13 @@ class _RefutedError(Exception):
 class _Strings:
     """The strings that the key held at some time.
 
-    initial: the initial value. puts: string -> its put. pieces: piece -> its appends. lengths: the pieces' lengths.
+    initial: the initial value.
+    puts: string -> its put.
+    pieces: piece -> its appends.
+    lengths: the pieces' lengths.
     values: the strings that were read, and their predecessors.
-    following: string -> the string that directly followed it. ends: piece -> the strings that end with it.
+    following: string -> the string that directly followed it.
+    ends: piece -> the strings that end with it.
     either: strings that were read, and that were both put and appended as a piece.
     appended_first: the string of `either`, if any, that is assumed to come from an append to the empty string.
     """

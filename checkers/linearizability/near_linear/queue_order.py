@@ -24,7 +24,11 @@ NAME = "queue order"
 
 
 class _Element(NamedTuple):
-    """enqueued: None for an initial element. dequeued: None if no dequeue returned the element."""
+    """One element of the queue, with the operations that added and removed it.
+
+    enqueued: None for an initial element.
+    dequeued: None if no dequeue returned the element.
+    """
 
     enqueued: Operation | None
     dequeued: Operation | None

@@ -15,7 +15,12 @@ _LAYOUT = "the layout there is not understood"
 
 
 def addition(document: Document, number: int, slot: Slot, settings: Mapping[str, str]) -> Splice:
-    """number: the line of the slot. settings: by their keys in the slot. Raises NotSafe."""
+    """Return the change of a file that adds settings to it.
+
+    number: the line of the slot.
+    settings: by their keys in the slot.
+    Raises NotSafe.
+    """
     if slot.neighbours:
         return _beside(document, slot, settings)
     if slot.syntax in (Syntax.NEW_HCL_MAP, Syntax.NEW_MSK_CONFIGURATION):

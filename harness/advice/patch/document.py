@@ -52,7 +52,10 @@ class Document:
         return self.lines[number] if 0 <= number < len(self.lines) else ""
 
     def may_show(self, number: int, is_needed: bool = False) -> bool:
-        """Whether a diff may print this line. is_needed: it cannot do without."""
+        """Whether a diff may print this line.
+
+        is_needed: it cannot do without.
+        """
         return is_harmless(self.line(number), self.line(number - 1), allows_prose=is_needed)
 
     def changed(self, splice: Splice) -> Splice:

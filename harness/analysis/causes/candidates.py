@@ -33,6 +33,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 
 #: How much an observation says by its kind alone. Those that are not listed are state changes, and get `_CHANGE`.
@@ -80,7 +81,8 @@ class Candidate:
     """An event, or a message that left no event.
 
     position: the index of the event, or the number of events before the message.
-    message: the one that the node was handling; with `is_sent`, the one that it sent. error: that of its response.
+    message: the one that the node was handling; with `is_sent`, the one that it sent.
+    error: that of its response.
     """
 
     time_us: int
@@ -107,7 +109,7 @@ def weight_of(event: Event) -> float:
         return 0.5
     is_refusal = event.error not in (None, "NONODE", "NODEEXISTS")
     is_deletion = isinstance(event, ev.MetadataWrite) and any(kind.startswith("Remove") for kind, _ in event.records)
-    return _WEIGHTS.get(event.f, _CHANGE) + 1.5 * is_refusal + 3 * is_deletion
+    return _WEIGHTS.get(event.f, _CHANGE) + (1.5 if is_refusal else 0) + (3 if is_deletion else 0)
 
 
 def _is_setup(event: Event) -> bool:
@@ -210,8 +212,12 @@ class Candidates:
                 candidate.score *= 0.5
             elif any(abs(event.time_us - one) <= 500 for one in subject.times_us):
                 candidate.score += 1.5
-            if isinstance(event, ev.MetadataWrite) and not subject.keys:
-                candidate.score += 3 * any(event.base_offset <= one < event.end_offset for one in subject.offsets)
+            if (
+                isinstance(event, ev.MetadataWrite)
+                and not subject.keys
+                and any(event.base_offset <= one < event.end_offset for one in subject.offsets)
+            ):
+                candidate.score += 3
         # A routine event is a candidate only because of a remark.
         routine = (one for one in reversed(observed) if one.type == OBSERVE and not weight_of(one))
         remarkable = (one for one in routine if one.f not in _UNREMARKABLE and subject.closeness(one) >= 0.5)
@@ -290,7 +296,7 @@ class Candidates:
         return 0.6 if subject.has_broker(request.source) or subject.has_broker(request.destination) else 0.3
 
     def _add_requests(self, exchanges: Exchanges) -> None:
-        subject, topics = self._subject, {event.key.rpartition("-")[0] for event in self._past.all(ev.LogOpened)}
+        subject, topics = self._subject, {topic_of(event.key) for event in self._past.all(ev.LogOpened)}
         last_orders: dict[tuple[int, type], tuple[Message, float]] = {}
         for request, series in exchanges.notable():
             if (request.read_us or 0) > subject.last_us:
@@ -303,7 +309,11 @@ class Candidates:
             elif error == "NODEEXISTS" and closeness < 1:
                 error, closeness = None, 0.2
             is_order = is_control(request) and type(request.content).__name__ != "UpdateMetadataRequest"
-            weight = (0 if is_steady(request) else 2 if is_order else 0.7) * (1 + (error is not None)) + bool(error)
+            weight = 0 if is_steady(request) else 2 if is_order else 0.7
+            if error is not None:
+                weight *= 2
+            if error:
+                weight += 1
             candidate = self._of_message(request, is_sent=is_for_zookeeper(request))
             candidate.closeness = closeness
             candidate.score += (weight + _strength(candidate.remarks)) * closeness
@@ -317,9 +327,10 @@ class Candidates:
                 self._add_stuck(request, series, error, closeness)
             if is_control(request) and request.destination in subject.nodes and closeness >= 0.8:
                 last_orders[request.destination, type(request.content)] = request, 2.5 if is_order else 1
-        for request, bonus in last_orders.values() if subject.is_overdue else ():
-            self._of_message(request).score += bonus
-            self._of_message(request, is_sent=True).score += bonus + 1.5
+        if subject.is_overdue:
+            for request, bonus in last_orders.values():
+                self._of_message(request).score += bonus
+                self._of_message(request, is_sent=True).score += bonus + 1.5
 
     def _add_response(self, request: Message, closeness: float) -> None:
         """Add a response that was read late, or that a deposed coordinator sent."""

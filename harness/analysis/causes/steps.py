@@ -33,10 +33,6 @@ from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import FAULT, Event
 
 MAX_STEPS = 6
-#: The beginning of the remark that only names the message of a step.
-HANDLING = "it was handling "
-#: The same for a message of Raft or Zab, which is the reason for the step.
-ACTED_ON = "it acted on "
 #: What one node does within this time is one step. Two things that are both important must be closer to be one.
 _BURST_US, _INSTANT_US = 5_000, 100
 #: The maximum number of events in a step (one more if that one is unusual), and of remarks about it.
@@ -55,6 +51,8 @@ class Step(NamedTuple):
     events: the indexes of its events.
     position: the index of the last event up to the step.
     message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.
+    main_remark: the one to show if there is room for only one.
+    has_trigger: the first remark names the message of Raft or Zab that made the node take the step.
     """
 
     time_us: int
@@ -65,6 +63,8 @@ class Step(NamedTuple):
     events: list[int]
     position: int
     message: tuple[int, int, int, int] | None
+    main_remark: str | None = None
+    has_trigger: bool = False
 
     @property
     def line(self) -> str:
@@ -235,19 +235,24 @@ class Wording:
         is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
         shows_own_epochs = any(_shows_own_epochs(one.event) for one in clauses)
         lines = [one.words for one in remarks if not (shows_own_epochs and one.kind is RemarkKind.OTHER_EPOCH)]
+        has_trigger = False
+        main_remark = without_topic_ids(lines[0]) if lines else None
         message = next((one.message for one in clauses if one.event is None), None)
         if message is None and (handled := self._handled(clauses, is_contrary)) is not None:
             message = handled
             if handled not in sent:
                 sender = self._past.names(handled.source)
-                start = ACTED_ON if is_consensus(handled) else HANDLING
-                lines.insert(0, f"{start}{words_of(handled, self._subject.topics)} from {sender}")
+                has_trigger = is_consensus(handled)
+                start = "it acted on" if has_trigger else "it was handling"
+                lines.insert(0, f"{start} {words_of(handled, self._subject.topics)} from {sender}")
         step = Step(
             time_us=best.time_us,
             node=best.node,
             kind="contrary" if is_contrary else "event",
             words=without_topic_ids(f"{words} at {seconds(best.time_us)}"),
             remarks=[*map(without_topic_ids, lines)],
+            main_remark=main_remark,
+            has_trigger=has_trigger,
             events=[one.position for one in clauses if one.event is not None],
             position=max(one.position - (1 if one.event is None else 0) for one in clauses),
             message=_journey(message),

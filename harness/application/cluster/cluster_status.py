@@ -8,6 +8,7 @@ from fencepost.harness.wire.contents import newest_leader
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.partition_names import split_partition, topic_of
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.protocol.group import partition_name
 
@@ -49,7 +50,7 @@ def groups_of(execution: WireExecution) -> dict[str, Any]:
     cluster, partitions = execution.cluster, ClusterState(execution).partitions
     groups = {}
     for name in partitions:
-        topic, _, index = name.rpartition("-")
+        topic, index = split_partition(name)
         if topic == OFFSETS_TOPIC:
             leader = newest_leader(cluster, name)
             coordinator = None if leader is None else cluster.running_brokers()[leader].coordinator
@@ -67,7 +68,7 @@ def _group(execution: WireExecution, shard: GroupPartition, group: AnyGroup, par
     positions = {
         name: {"committed": committed.get(name), "lag": _lag(execution, name, committed.get(name, 0))}
         for name in partitions
-        if name in committed or name.rpartition("-")[0] in subscribed
+        if name in committed or topic_of(name) in subscribed
     }
     lag = sum(one["lag"] or 0 for one in positions.values())
     return {"state": group.state, "members": len(group.members), "lag": lag, "partitions": positions}

@@ -37,7 +37,7 @@ def inject(server: ClusterServer, course: Course, faults: Sequence[GivenFault]) 
         for event in execution.recorder.events[seen:]:
             if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
                 course.refused.add(event.fault)
-                others = "; the other faults were accepted" * (len(faults) > 1)
+                others = "; the other faults were accepted" if len(faults) > 1 else ""
                 why = unknown_partition(execution, (execution.spec.faults or ())[event.fault]) or event.error
                 raise SkippedFaultError(f"{event.f} was not injected: {why}{others}")
 

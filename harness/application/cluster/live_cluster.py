@@ -51,19 +51,24 @@ class LiveCluster:
     """Use it as a context manager, or through the pytest fixture `live_cluster`.
 
     topics: `name`, `name:partitions` or `name:partitions:replicas`; or a mapping from names to partitions.
-    properties, topic_config: settings of the brokers and of these topics. bugs: known bugs to switch on.
+    properties, topic_config: settings of the brokers and of these topics.
+    bugs: known bugs to switch on.
     server_properties: a broker's file, for the settings that `properties` lacks. `remarks` says what is not used.
     instances: the number of application instances. Each has its own host in the simulated network.
-    pipelines: `inputs:outputs`. key: where their records have an id: key, value, header:NAME or json:FIELD.
+    pipelines: `inputs:outputs`.
+    key: where their records have an id: key, value, header:NAME or json:FIELD.
     expect: each, baseline or final. The last two compare with `baseline`: `result().outputs()` of a cluster that had
-    the same `expect` and no faults.
+        the same `expect` and no faults.
     allow: what is accepted: losses, duplicates, reordering or skips; `duplicates:TOPIC` for one topic.
     recover_within: the time for progress after the faults, such as "30s". By default it follows the clients' timeouts.
-    verify, input_ids, output_ids: command lines, as for `fencepost exec`. timeout: how long each may run.
-    store: where `assert_valid` stores a run that is not valid. records: store what the clients sent, for a replay.
+    verify, input_ids, output_ids: command lines, as for `fencepost exec`.
+    timeout: how long each may run.
+    store: where `assert_valid` stores a run that is not valid.
+    records: store what the clients sent, for a replay.
     host, port, advertised_host, controllers, zookeepers, combined, strict, first_broker_id: as for `fencepost cluster`.
     users: a mapping from names to passwords, or texts as for `--user`. With any, clients must log in with SASL.
-    tls: clients must use TLS, and trust `ca_file`. client_certs: they must also show `client_cert_file`.
+    tls: clients must use TLS, and trust `ca_file`.
+    client_certs: they must also show `client_cert_file`.
     directory: the value of FENCEPOST_RUN_DIR for the commands.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
@@ -251,7 +256,10 @@ class LiveCluster:
         *,
         partition: int | None = None,
     ) -> None:
-        """Like `produce`, in batches. records: values, (key, value) pairs, or a mapping from keys to values."""
+        """Like `produce`, in batches.
+
+        records: values, (key, value) pairs, or a mapping from keys to values.
+        """
         self._require_running("it takes no more records")
         if isinstance(records, str | bytes):
             raise InputError("produce_many takes a list of records; use produce for one")

@@ -10,6 +10,7 @@ from collections.abc import Collection
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.event import OK
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import (
     OWN_CLIENT_ID,
     AppAssignment,
@@ -73,7 +74,7 @@ class Readiness:
         opened = [one for one in execution.inputs[self._inputs :] if one.kind == Kind.OPEN]
         self._connected.update(json.loads(one.data)[0] for one in opened)
         for event in execution.recorder.events[self._events :]:
-            if isinstance(event, LeaderStart) and event.key.rpartition("-")[0] in self._topics:
+            if isinstance(event, LeaderStart) and topic_of(event.key) in self._topics:
                 self._partitions.add(event.key)
             elif isinstance(event, AppRequest) and event.type == OK and event.index >= self._first_event:
                 self._take(event)

@@ -51,8 +51,9 @@ def used_settings(given: GivenProperties, path: str) -> tuple[dict[str, str], li
     if not used:
         raise InputError(f"{path}: it has no property that the simulated cluster uses; give a server.properties file")
     unused = [name for name in given.items if name not in used and name not in given.plugins]
-    unused += [count(len(given.plugins), "unknown name")] * bool(given.plugins)
-    return used, [*given.remarks, *[f"{path}: not used: {', '.join(unused)}"] * bool(unused)]
+    if given.plugins:
+        unused.append(count(len(given.plugins), "unknown name"))
+    return used, [*given.remarks, *([f"{path}: not used: {', '.join(unused)}"] if unused else [])]
 
 
 def several(given: Iterable[str]) -> Sequence[str]:

@@ -38,7 +38,11 @@ _NEVER_RAN = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class CheckingCommands:
-    """The commands that were given. limit_s: how long each may run. variables: further ones for them."""
+    """The commands that were given.
+
+    limit_s: how long each may run.
+    variables: further ones for them.
+    """
 
     verify: ShellCommand | None
     input_ids: ShellCommand | None

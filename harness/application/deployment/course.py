@@ -20,7 +20,10 @@ Outputs = dict[str, list[tuple[bytes | None, bytes | None]]]
 
 
 class Verification(NamedTuple):
-    """The result of `--verify`, if it could be started and has ended. output: its last lines."""
+    """The result of `--verify`, if it could be started and has ended.
+
+    output: its last lines.
+    """
 
     code: int
     output: list[str]
@@ -72,7 +75,7 @@ class Course:
     faults_from_us: int | None = None
     #: The names of the requests that it has sent, such as `produce`. It is filled when it has ended.
     used_apis: set[str] = field(default_factory=set)
-    #: The gap that says so, if a program that Fencepost was to start has sent none. Most other gaps follow from it.
+    #: Why a program that Fencepost was to start has sent no request, or None. Most other gaps follow from that.
     not_connected: str | None = None
     #: The reasons for closed connections that a gap gives, so that no note needs to.
     quoted_refusals: list[str] = field(default_factory=list)
@@ -109,7 +112,10 @@ class Course:
 
 
 def running_facts(execution: WireExecution, course: Course, healed_us: list[int]) -> dict[str, Any]:
-    """Return what is known while the application runs. healed_us: the times at which the user ended all faults."""
+    """Return what is known while the application runs.
+
+    healed_us: the times at which the user ended all faults.
+    """
     return {
         "pipelines": [pipeline.sides for pipeline in course.expected.pipelines],
         "allow": list(course.expected.allow),

@@ -55,7 +55,10 @@ def inside(place: object) -> Iterator[None]:
 
 
 def read_keys(given: object, known: Mapping[str, Convert], outer: Collection[str] = ()) -> dict[str, Any]:
-    """Return the converted values of a table. outer: the keys that belong at the top of the file."""
+    """Return the converted values of a table.
+
+    outer: the keys that belong at the top of the file.
+    """
     values: dict[str, Any] = {}
     for written, value in table(given).items():
         key = written.replace("_", "-")

@@ -66,7 +66,10 @@ class Layout(NamedTuple):
 
 
 class Habit(NamedTuple):
-    """Something that an application does if it sends one of these requests. lack: the words for one that does not."""
+    """Something that an application does if it sends one of these requests.
+
+    lack: the words for one that does not.
+    """
 
     apis: tuple[str, ...]
     lack: str
@@ -80,13 +83,18 @@ TRANSACTIONS = Habit(("add_partitions_to_txn", "txn_offset_commit", "end_txn"), 
 
 
 class Scenario(NamedTuple):
-    """needs: what the application must do, or else the scenario does not happen. instances: the fewest that it needs.
+    """A named schedule of faults for an application.
 
+    needs: what the application must do, or else the scenario does not happen.
+    instances: the fewest that it needs.
     has_happened: whether a history shows the scenario's effect, if its faults alone do not prove it.
     aftermath_us: its faults go on for so long after the application has ended.
-    requires: it cannot apply to an application without this habit. kills: it needs a process to kill.
-    takes_time: a job may be done before it is through. outlasts_timeouts: its length follows from the clients'.
-    needs_spare_broker: all partitions must work without one of the brokers. deletes_input: before it was read.
+    requires: it cannot apply to an application without this habit.
+    kills: it needs a process to kill.
+    takes_time: a job may be done before it is through.
+    outlasts_timeouts: its length follows from the clients'.
+    needs_spare_broker: all partitions must work without one of the brokers.
+    deletes_input: before it was read.
     """
 
     description: str

@@ -22,7 +22,10 @@ _NAME = re.compile(r"[!-9;-~]{1,200}")
 
 @dataclass(frozen=True, slots=True)
 class Users:
-    """passwords: by name. Its text shows only the names, so that no message or hash has a password."""
+    """The users that may log in to the cluster.
+
+    passwords: by name. Its text shows only the names, so that no message or hash has a password.
+    """
 
     passwords: dict[str, str] = field(repr=False)
     names: tuple[str, ...]
@@ -79,13 +82,14 @@ def _pair(text: str) -> tuple[str, str]:
 class Security:
     """What clients need to connect.
 
-    hosts: the cluster's names. variables: for the environment of those commands; they have no password.
+    hosts: the cluster's names.
+    variables: for the environment of those commands; they have no password.
     Raises InputError.
     """
 
     def __init__(self, users: Users, tls: bool, client_certs: bool, hosts: Iterable[str]) -> None:
         self.authority = authority = Authority(hosts, client_certs) if tls or client_certs else None
-        self.protocol = "SASL_" * bool(users.names) + ("PLAINTEXT" if authority is None else "SSL")
+        self.protocol = ("SASL_" if users.names else "") + ("PLAINTEXT" if authority is None else "SSL")
         files = {} if authority is None else {"ca_file": authority.ca_file, "trust_store": authority.trust_store}
         files |= {"client_cert_file": authority.client_file} if authority and authority.client_file else {}
         #: The same as `variables`, by the names that they have in JSON.

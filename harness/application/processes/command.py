@@ -78,7 +78,10 @@ class Command(NamedTuple):
     controls: Controls = Controls()
 
     def words_with(self, values: Mapping[str, str]) -> list[str]:
-        """Return the arguments for `subprocess`. values: those of the placeholders."""
+        """Return the arguments for `subprocess`.
+
+        values: those of the placeholders.
+        """
         if not isinstance(self.words, ShellCommand):
             return [filled(word, values) for word in self.words]
         *shell, script = self.words.words(values)

@@ -36,9 +36,12 @@ class Process(Protocol):
 
 @dataclass(slots=True)
 class Instance:
-    """is_up, is_paused: the state of its host. is_killed: a fault has killed its process, or has asked it to end.
+    """One instance of the application, across its restarts.
 
-    fault: the last fault for its process. stop: the `shutdown` that has sent SIGTERM, until that fault ends.
+    is_up, is_paused: the state of its host.
+    is_killed: a fault has killed its process, or has asked it to end.
+    fault: the last fault for its process.
+    stop: the `shutdown` that has sent SIGTERM, until that fault ends.
     """
 
     number: int
@@ -213,7 +216,8 @@ class Supervisor(ABC):
             return
         if self._command.on_exit is not None:
             self._command.on_exit(instance.number, code)
-        instance.failures += code != 0
+        if code != 0:
+            instance.failures += 1
         instance.is_done = code == 0 or instance.failures > self._command.restarts
         if code != 0 and instance.is_done:
             self.failures.append(self._failure(instance, code))

@@ -259,7 +259,9 @@ def _cpu_wait_s(pid: int) -> float:
 
 def _kill_marked(mark: bytes) -> None:
     """Kill the processes that have inherited this variable from an instance."""
-    for path in Path("/proc").glob("[0-9]*/environ") if sys.platform == "linux" else ():
+    if sys.platform != "linux":
+        return
+    for path in Path("/proc").glob("[0-9]*/environ"):
         with contextlib.suppress(OSError):
             if mark in path.read_bytes().split(b"\0"):
                 os.kill(int(path.parent.name), signal.SIGKILL)

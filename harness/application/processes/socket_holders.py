@@ -29,7 +29,10 @@ class Holder(Enum):
 
 
 class _End(NamedTuple):
-    """One end of a TCP connection. link: the target of a file descriptor for it."""
+    """One end of a TCP connection.
+
+    link: the target of a file descriptor for it.
+    """
 
     is_established: bool
     user: int
@@ -37,7 +40,10 @@ class _End(NamedTuple):
 
 
 def holder_of(connection: socket.socket, group: int, mark: bytes) -> Holder:
-    """Return who has the other end. mark: the variable that the program's processes have in their environment."""
+    """Return who has the other end.
+
+    mark: the variable that the program's processes have in their environment.
+    """
     try:
         ours, theirs = connection.getsockname()[1], connection.getpeername()[1]
         if not (PROC / "net/tcp").exists():

@@ -33,9 +33,11 @@ _READ_BYTES, _MOST_READS = 1 << 20, 64
 class _Kill:
     """A kill whose connections are watched.
 
-    has_process: the group got SIGKILL. latest_s: until when the group may take to exit.
+    has_process: the group got SIGKILL.
+    latest_s: until when the group may take to exit.
     held: duplicates of the cluster's sockets, which keep the connections open.
-    deadline_s: when a connection that is still open counts as a survivor's. has_closed: a connection has been closed.
+    deadline_s: when a connection that is still open counts as a survivor's.
+    has_closed: a connection has been closed.
     """
 
     fault: Signalled
@@ -49,7 +51,10 @@ class _Kill:
 
 @dataclass(slots=True)
 class _Pause:
-    """A pause that lasts. is_drained: the cluster has read all that the client had sent before it."""
+    """A pause that lasts.
+
+    is_drained: the cluster has read all that the client had sent before it.
+    """
 
     fault: Signalled
     began_s: float

@@ -39,7 +39,11 @@ class _Rank(IntEnum):
 
 
 class _Frame(NamedTuple):
-    """One call. is_own: it is the user's code. is_client: it is a Kafka client's."""
+    """One call.
+
+    is_own: it is the user's code.
+    is_client: it is a Kafka client's.
+    """
 
     function: str
     place: str
@@ -48,7 +52,11 @@ class _Frame(NamedTuple):
 
 
 class _Stack(NamedTuple):
-    """A task or a thread. statement: such as "a task waits". frames: the innermost first."""
+    """A task or a thread.
+
+    statement: such as "a task waits".
+    frames: the innermost first.
+    """
 
     rank: _Rank
     statement: str

@@ -113,14 +113,20 @@ def unknown_partition(execution: WireExecution, fault: Mapping[str, Any]) -> str
 
 
 class NotConnected(NamedTuple):
-    """Why the application has sent no request. quoted: the reasons for closed connections that `words` gives."""
+    """Why the application has sent no request.
+
+    quoted: the reasons for closed connections that `words` gives.
+    """
 
     words: str
     quoted: Sequence[str] = ()
 
 
 def why_not_connected(execution: WireExecution, course: Course, was_started: bool) -> NotConnected | None:
-    """Return the reason if the application could not connect, or never did. was_started: by Fencepost."""
+    """Return the reason if the application could not connect, or never did.
+
+    was_started: by Fencepost.
+    """
     if reasons := why_shut_out(execution, course.used_apis):
         return NotConnected(f"the application could not connect: {'; also: '.join(reasons)}", reasons)
     if course.used_apis:

@@ -35,7 +35,10 @@ _NOT_STARTED = "Fencepost did not start the client; run it with `fencepost exec`
 
 
 class _Missed(NamedTuple):
-    """One fault that has missed one instance. is_tolerated: it gives a note instead of a gap."""
+    """One fault that has missed one instance.
+
+    is_tolerated: it gives a note instead of a gap.
+    """
 
     event: Injected
     instance: int

@@ -9,6 +9,7 @@ from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import (
     OWN_CLIENT_ID,
     AppAssignment,
@@ -34,11 +35,14 @@ class WorkingGroup(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Profile:
-    """points: each `application:` point that it reaches, also with its topic -> how often.
+    """What an application does in a run without faults. Generated faults are aimed by it.
 
-    partitions: those that it uses, with those of the coordinators. apis: its requests, such as `produce`.
+    points: each `application:` point that it reaches, also with its topic -> how often.
+    partitions: those that it uses, with those of the coordinators.
+    apis: its requests, such as `produce`.
     timeouts_us: those that its clients send: of a write, a session and a transaction.
-    brokers: their ids. has_spare_broker: all partitions stay writable while any one broker is down.
+    brokers: their ids.
+    has_spare_broker: all partitions stay writable while any one broker is down.
     committing: the groups that commit offsets.
     steps: like `points`, by point and instance, and also with the group of a commit.
     """
@@ -80,14 +84,14 @@ def profile_of(result: ApplicationResult) -> Profile:
         if any(isinstance(one, kinds) for one in requests):
             used |= {key for key in leaders if key.startswith(topic)}
     return Profile(
-        dict(points),
-        tuple(sorted(used)),
-        frozenset(result.data["application"]["requests_used"]),
-        timeouts_us_of(requests),
-        tuple(result.run.header.brokers),
-        all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
-        result.run.spec.mode,
-        tuple(sorted({one.key for one in requests if isinstance(one, AppCommit)})),
+        points=dict(points),
+        partitions=tuple(sorted(used)),
+        apis=frozenset(result.data["application"]["requests_used"]),
+        timeouts_us=timeouts_us_of(requests),
+        brokers=tuple(result.run.header.brokers),
+        has_spare_broker=all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
+        mode=result.run.spec.mode,
+        committing=tuple(sorted({one.key for one in requests if isinstance(one, AppCommit)})),
         groups=tuple(_working_groups(requests)),
         steps=_steps(requests),
     )
@@ -115,7 +119,7 @@ def _working_groups(requests: Sequence[AppRequest]) -> Iterator[WorkingGroup]:
             for one in own
             for key in (one.offsets if isinstance(one, AppCommit) else one.partitions)
         }
-        if topics := {key.rpartition("-")[0] for _, key in held & fetched}:
+        if topics := {topic_of(key) for _, key in held & fetched}:
             yield WorkingGroup(name, tuple(sorted({one.instance for one in own})), tuple(sorted(topics)))
 
 
@@ -133,12 +137,12 @@ def timeouts_us_of(events: Iterable[Event]) -> tuple[int, ...]:
 
 def _points(request: AppRequest) -> Iterator[str]:
     """Yield the points of `nemesis.core.events` that an event stands for."""
-    topic = request.key.rpartition("-")[0]
+    topic = topic_of(request.key)
     if isinstance(request, AppProduce) and request.type == OK:
         yield from ("producing", f"producing:{topic}", "working")
         if request.acks:
             yield from ("acknowledged", f"acknowledged:{topic}", "processed")
-            yield from ["acknowledged-in-transaction"] * (request.transactional_id is not None)
+            yield from ["acknowledged-in-transaction"] if request.transactional_id is not None else []
     elif isinstance(request, AppFetch) and request.type == OK:
         yield from ("fetched", f"fetched:{topic}", "working")
     elif isinstance(request, AppCommit) and request.type == OK:

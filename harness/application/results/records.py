@@ -11,6 +11,7 @@ from fencepost.checkers.kafka.application.rules import KEY_ORDER
 from fencepost.harness.application.deployment.course import Course, Outputs
 from fencepost.harness.wire.contents import UNREADABLE, ContentSpec
 from fencepost.harness.wire.execution import WireExecution
+from fencepost.histories.partition_names import topic_of
 
 _MAX_CHARACTERS = 60
 
@@ -20,7 +21,7 @@ def outputs_of(execution: WireExecution, course: Course) -> Outputs:
     outputs: Outputs = {topic: [] for pipeline in course.expected.pipelines for topic in pipeline.outputs}
     logs = {event.key or "": event.value for event in execution.recorder.events if event.f == "app-log"}
     for partition, log in sorted(logs.items()):
-        if (topic := partition.rpartition("-")[0]) in outputs:
+        if (topic := topic_of(partition)) in outputs:
             outputs[topic] += [
                 (record.key, record.value)
                 for name, _, state in log["batches"]
@@ -64,12 +65,13 @@ def keys_of(execution: WireExecution, course: Course, records: Sequence[str]) ->
                 own_id = contents.id_of(record) if contents.id_topics and contents.id_field != "key" else None
                 found[name] = _text(record.key) + ("" if own_id is None else f" (id {_text(own_id)})")
     hashes = {name for name in records if "#" not in name}
-    for key in _candidates(execution, course) if hashes else ():
-        if (name := str(contents.hashes([key])[0])) in hashes:
-            found[name] = _text(key)
-            hashes.remove(name)
-        if not hashes:
-            break
+    if hashes:
+        for key in _candidates(execution, course):
+            if (name := str(contents.hashes([key])[0])) in hashes:
+                found[name] = _text(key)
+                hashes.remove(name)
+            if not hashes:
+                break
     return list(dict.fromkeys(found[name] for name in records if name in found))
 
 

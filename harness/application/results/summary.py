@@ -44,7 +44,7 @@ def details(data: Mapping[str, Any]) -> list[str]:
     printed = [line for line in about["output"] if line.strip(" ^~")] if violations or about["failures"] else []
     distinct = [line for line, _ in groupby(printed)]  # a client that retries logs one line again and again
     return [
-        *("keys: " + f"{one['rule']}: " * (len(violations) > 1) + ", ".join(one["keys"]) for one in with_keys),
+        *("keys: " + (f"{one['rule']}: " if len(violations) > 1 else "") + ", ".join(one["keys"]) for one in with_keys),
         *(f"verify: {line}" for one in violations for line in one.get("output", ())),
         *(f"stack: {line}" for line in about.get("waits", [])[:_WAIT_LINES]),
         *(f"output: {line}" for line in distinct[-_OUTPUT_LINES:]),
@@ -76,7 +76,10 @@ def _telling_gaps(data: Mapping[str, Any]) -> list[str]:
 
 
 def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str] = ()) -> None:
-    """Add the verdict with its cause, and what was checked. in_gaps: the notes that a gap says too."""
+    """Add the verdict with its cause, and what was checked.
+
+    in_gaps: the notes that a gap says too.
+    """
     about, verdict = data["application"], data["verdict"]
     gaps = _telling_gaps(data)
     shown = {

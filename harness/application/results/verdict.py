@@ -39,7 +39,10 @@ _PRIVATE = ("keys", "output")
 
 @dataclass(slots=True)
 class ApplicationResult:
-    """data: the verdict with its violations and evidence, as `fencepost exec --json` prints it."""
+    """The result of one run of an application.
+
+    data: the verdict with its violations and evidence, as `fencepost exec --json` prints it.
+    """
 
     data: dict[str, Any]
     _run: RunResult
@@ -110,8 +113,9 @@ class ApplicationResult:
             with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has, identity)) as writer:
                 writer.history(run.header, run.events)
                 files = self._course.files | {RECORDING: partial(write_recording, self.recording)}
-                for file, write in files.items() if with_records else ():
-                    writer.add(file, write)
+                if with_records:
+                    for file, write in files.items():
+                        writer.add(file, write)
                 directory = writer.finish(kept, "fencepost replay" if with_records else "fencepost check")
             replay = output.replay_line(str(directory))
             stored = {
@@ -173,7 +177,10 @@ def _fetched(events: Sequence[Event]) -> int:
 def check_application(
     execution: WireExecution, course: Course, lag: Lag, watch: ProgressListener = NO_PROGRESS
 ) -> ApplicationResult:
-    """Check a finished run. watch: receives progress reports."""
+    """Check a finished run.
+
+    watch: receives progress reports.
+    """
     cluster, events = execution.cluster, execution.recorder.events
     missed, fault_gaps = missed_faults(execution, course)
     limits = [Gap(GapKind.ENVIRONMENT, gap) for gap in execution.context.gaps]

@@ -12,7 +12,10 @@ from fencepost.nemesis.core.events import APPLICATION
 
 
 class Aimed(NamedTuple):
-    """A schedule with its aim. lack: why it cannot happen to that work, or None."""
+    """A schedule with its aim.
+
+    lack: why it cannot happen to that work, or None.
+    """
 
     schedule: Schedule
     lack: str | None = None

@@ -34,8 +34,9 @@ _NEEDS = {
 
 @dataclass(frozen=True, slots=True)
 class ApplicationSubject:
-    """Implements `search.results.Subject`. schedules: the seeds take turns at them; without any, they generate faults.
+    """Implements `search.results.Subject`.
 
+    schedules: the seeds take turns at them; without any, they generate faults.
     reference: what the run without faults has shown.
     """
 

@@ -26,6 +26,7 @@ from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.spec import Topic
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import topic_of
 
 _RECORDS, _MOST_STARTS = 20, 4
 #: How long nothing new must have happened: before the next step; before the end; before that if the input is not
@@ -206,7 +207,7 @@ class _Observer:
 
 
 def _topic(partition: str) -> str:
-    return partition.rpartition("-")[0]
+    return topic_of(partition)
 
 
 def _pipelines(

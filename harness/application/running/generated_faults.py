@@ -77,7 +77,8 @@ def generate_faults(
 ) -> list[dict[str, Any]]:
     """Return a schedule for an application that has reached some point.
 
-    hits_instances: its own processes are targets too. longest_timeout_us: no fault is much longer.
+    hits_instances: its own processes are targets too.
+    longest_timeout_us: no fault is much longer.
     """
     is_long = rng.chance(1, _LONG_ONE_IN)
     limit_us = longest_timeout_us if is_long else min(longest_timeout_us, _SHORT_TIMEOUT_US)
@@ -110,7 +111,10 @@ def _hits_instance(fault: dict[str, Any]) -> bool:
 
 
 class _Episodes:
-    """The episodes for one application and seed. timeouts_us: those of its clients that faults are to outlast."""
+    """The episodes for one application and seed.
+
+    timeouts_us: those of its clients that faults are to outlast.
+    """
 
     def __init__(
         self,
@@ -282,7 +286,7 @@ def without(faults: Sequence[Fault], kept: Sequence[int]) -> list[Fault]:
     for fault in (faults[place] for place in kept):
         trigger = fault.at_point
         while trigger and trigger.point in (FAULT_BEGAN, FAULT_ENDED) and (gone := removed.get(trigger.after or "")):
-            delay_us = trigger.delay_us + gone.duration_us * (trigger.point == FAULT_ENDED)
+            delay_us = trigger.delay_us + (gone.duration_us if trigger.point == FAULT_ENDED else 0)
             trigger = gone.at_point and replace(gone.at_point, delay_us=gone.at_point.delay_us + delay_us)
         rest.append(replace(fault, at_point=trigger or fault.at_point))
     return without_dangling(rest)

@@ -24,10 +24,13 @@ _LONGEST_NAME = 100
 
 
 class Run(NamedTuple):
-    """One run. faults: the arguments of `LiveCluster.inject`. baseline: the outputs that it must repeat.
+    """One run.
 
-    directory: a new one for the application's files. is_quiet: it is one of many, so its output is not shown, and
-    Ctrl-C drops it instead of checking it. committing: the groups that commit offsets in a run without faults.
+    faults: the arguments of `LiveCluster.inject`.
+    baseline: the outputs that it must repeat.
+    directory: a new one for the application's files.
+    is_quiet: it is one of many, so its output is not shown, and Ctrl-C drops it instead of checking it.
+    committing: the groups that commit offsets in a run without faults.
     only: the indexes of the instances that run, if the plan's `parts` allow fewer than all.
     """
 
@@ -79,7 +82,8 @@ class Plan:
 
     output: the file descriptor that gets the standard output of its commands; None shows nothing.
     is_aimed: each scenario is run for the work of each service and group.
-    draw_from: as `--faults`. name: the prefix of its stored runs.
+    draw_from: as `--faults`.
+    name: the prefix of its stored runs.
     is_exact: a run is a function of the plan and the `Run`, so that one repetition proves something.
     hits_instances: generated faults may kill, stop and pause the application.
     longest_timeout_us: generated faults outlast the clients' timeouts up to this one.

@@ -42,11 +42,14 @@ _ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api
 
 @dataclass(slots=True)
 class Outcome:
-    """What became of a schedule. result: None if it was not run. not_applicable: why it cannot apply, if so.
+    """What became of a schedule.
 
+    result: None if it was not run.
+    not_applicable: why it cannot apply, if so.
     is_missed: it is not applicable only because the run never came to the scenario's moment.
     is_reference: it is a run without faults that was to come before the others.
-    run: what was run. reduced: what has come of repeating and shrinking it.
+    run: what was run.
+    reduced: what has come of repeating and shrinking it.
     """
 
     name: str
@@ -66,7 +69,11 @@ class Outcome:
 
 @dataclass(slots=True)
 class Reference:
-    """What the runs without faults have shown. profile: None if there was none. baseline: for `--expect`."""
+    """What the runs without faults have shown.
+
+    profile: None if there was none.
+    baseline: for `--expect`.
+    """
 
     profile: Profile | None = None
     baseline: Outputs | None = None
@@ -76,7 +83,10 @@ class Reference:
         return aimed(schedule, plan.deployment, self.profile) if plan.is_aimed else [Aimed(schedule)]
 
     def run_of(self, plan: Plan, schedule: Schedule, seed: int, turn: int) -> Run:
-        """Return the run of a schedule. turn: chooses the occurrence that a scenario hits; 1 is the first."""
+        """Return the run of a schedule.
+
+        turn: chooses the occurrence that a scenario hits; 1 is the first.
+        """
         faults = schedule.faults
         if schedule.name in SCENARIOS:
             deployment, profile = plan.deployment, self.profile or Profile({})
@@ -121,8 +131,9 @@ def lack(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = Tr
 
 @dataclass(slots=True)
 class ScheduleRunner:
-    """Performs and stores runs one after another. on_accepted: is called when a run has accepted its arguments.
+    """Performs and stores runs one after another.
 
+    on_accepted: is called when a run has accepted its arguments.
     is_quiet: the application's output is not passed on, and the runs are named only in the progress line.
     """
 

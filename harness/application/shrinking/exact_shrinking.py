@@ -62,7 +62,11 @@ def moved_to_front(faults: Faults) -> Faults:
 
 
 def as_errors(faults: Faults, errors: Iterable[Mapping[str, Any]]) -> Faults:
-    """Return a fault `fail` for each of these fields, for as long as faults with fixed times last. Else none."""
+    """Replace faults by the error responses that they have caused, over the same span of time.
+
+    errors: the fields of one fault of the kind `fail` for each response.
+    Returns nothing if a fault waits for an event or is permanent, because the span is then not known.
+    """
     if not faults or any("at_us" not in one or one.get("remains") for one in faults):
         return []
     start_us = min(one["at_us"] for one in faults)

@@ -48,8 +48,9 @@ _NARROWEST = 66
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The advice with its input. times: the factor by which the simulation shortened the cluster's times.
+    """The advice with its input.
 
+    times: the factor by which the simulation shortened the cluster's times.
     stalls: None if they were not measured.
     """
 
@@ -148,7 +149,9 @@ def print_screen(answer: Answer) -> None:
         if line.is_command:
             page.command("", line.text)
         else:
-            page.line((line.text, f"{'bold ' * line.is_heading}{output.COLOURS.get(str(line.verdict), '')}".strip()))
+            page.line(
+                (line.text, f"{'bold ' if line.is_heading else ''}{output.COLOURS.get(str(line.verdict), '')}".strip())
+            )
 
 
 def print_text(answer: Answer) -> None:
@@ -223,7 +226,7 @@ def _markdown(sections: Sequence[Section]) -> list[str]:
                 *((*row, ROWS[row[0]].failure) for row in section.rows),
             ]
             lines += ["", *(f"| {' | '.join(map(escaped, row))} |" for row in table)]
-        lines += [""] * bool(section.lines) + [
+        lines += ([""] if section.lines else []) + [
             f"{'  ' * label.startswith(' ')}- {f'**{escaped(label.strip())}** ' if label else ''}{escaped(text)}"
             for label, text in section.lines
         ]

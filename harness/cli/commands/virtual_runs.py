@@ -142,7 +142,7 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
         replay_output.add_comparison(screen, compared)
     else:
         screen.heading(("different", "bold red"), f"  {where}", hang=11)
-        causes = ["the application's code has changed since this run was stored"] * is_changed
+        causes = ["the application's code has changed since this run was stored"] if is_changed else []
         screen.listed("note", [*causes, *filter(None, [replays.SINCE.get(compared.model)])])
     _show(screen, result)
     return EXIT_CODES[verdict]

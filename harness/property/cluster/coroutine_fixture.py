@@ -83,7 +83,11 @@ class _TestCluster(VirtualCluster):
 
 @dataclass
 class _TestTime(Time):
-    """inputs: the records that each topic begins with. cluster: that of the last run."""
+    """Makes the clusters in which a test's coroutine runs in virtual time.
+
+    inputs: the records that each topic begins with.
+    cluster: that of the last run.
+    """
 
     program: Program
     shared: SharedObjects
@@ -109,7 +113,10 @@ class _TestTime(Time):
 
 @dataclass(frozen=True, slots=True)
 class CoroutineRun:
-    """A run that has passed. value: what the coroutine of instance 0 has returned."""
+    """A run that has passed.
+
+    value: what the coroutine of instance 0 has returned.
+    """
 
     result: ApplicationResult
     value: Any
@@ -208,7 +215,7 @@ def _for_coroutine(deployment: Deployment, until_caught_up: bool, restarts: int)
 def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     __tracebackhide__ = True
     result = plan.run(run, NO_PROGRESS)
-    cluster, notes = time.cluster, [_HASHING] * bool(sys.flags.hash_randomization)
+    cluster, notes = time.cluster, [_HASHING] if sys.flags.hash_randomization else []
     endings = cluster.endings
     for ending in endings.values():
         if ending.value is not None and not set(ending.error).isdisjoint(_NOT_FAILURES):

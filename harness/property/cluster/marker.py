@@ -1,12 +1,13 @@
 """Converts the arguments of `@pytest.mark.fencepost` into specs, one for each seed."""
 
 import warnings
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
 from fencepost.harness.property.context import FencepostWarning
 from fencepost.harness.property.defaults import DURATION, SHAPE
-from fencepost.harness.simulation.spec import MODES, WORKLOADS, RunSpec, check_spec
+from fencepost.harness.simulation.spec import MODES, WORKLOADS, RunSpec, check_shape, check_spec, config_of
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.escaping import printable
@@ -45,11 +46,16 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
     given = {**OPTIONS, **options}
     seeds = [only_seed] if only_seed is not None else _seeds(given["seeds"], where)
     _check(given, where)
+    return [_spec(given, seed, where) for seed in seeds]
+
+
+@contextmanager
+def _located(where: str) -> Iterator[None]:
+    """Put `where` before the errors of functions that do not take it."""
     try:
-        return [_spec(given, seed, where) for seed in seeds]
+        yield
     except FencepostError as error:
-        words = str(error)
-        raise InputError(words if words.startswith(where) else f"{where}: {words}") from None
+        raise InputError(f"{where}: {error}") from None
 
 
 def read_properties(properties: Mapping[str, Any], where: str) -> dict[str, str]:
@@ -90,7 +96,8 @@ def _bugs(given: Mapping[str, Any]) -> tuple[Any, ...]:
 def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
     mode, bugs = given["mode"], _bugs(given)
     shape = Shape(given["controllers"], given["brokers"], given["clients"], zookeepers=given["zookeepers"])
-    duration_us = read_duration(str(given["duration"]))
+    with _located(where):
+        duration_us = read_duration(str(given["duration"]))
     if duration_us < 2_000_000:
         raise InputError(
             f"{where}: duration={given['duration']!r}: must be at least 2s; the cluster needs half of it to start"
@@ -108,8 +115,11 @@ def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
         bugs=bugs,
         workload_kind=given["workload"],
     )
+    check_shape(shape, where)
+    with _located(where):
+        config_of(spec)  # `check_spec` would raise its errors without `where`
+        composer_with(bugs, mode)
     check_spec(spec, where)
-    composer_with(bugs, mode)
     return spec
 
 

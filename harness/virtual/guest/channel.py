@@ -77,7 +77,10 @@ _MOST_DESCRIPTORS = 8
 
 
 class Channel:
-    """One end of a pair of sockets. descriptors: the file descriptors that have arrived."""
+    """One end of a pair of sockets.
+
+    descriptors: the file descriptors that have arrived.
+    """
 
     def __init__(self, end: socket.socket, takes_descriptors: bool = False) -> None:
         self.socket, self._takes_descriptors = end, takes_descriptors

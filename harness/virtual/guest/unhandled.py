@@ -81,8 +81,9 @@ def _note(error: BaseException | None, is_killed: bool = False) -> None:
     stack = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
     if where := frames.place(stack[::-1]):
         scheduler.tell(channel.UNHANDLED, type(error).__name__ + where)
-        for listener in () if is_killed and _is_of_a_fault(error) else on_error:
-            listener(error)
+        if not is_killed or not _is_of_a_fault(error):
+            for listener in on_error:
+                listener(error)
 
 
 def _is_of_a_fault(error: BaseException) -> bool:

@@ -25,13 +25,16 @@ _MAX_GAPS = 20
 class SharedContext:
     """What all brokers know about the world outside the simulation: settings, addresses, the real time and UUIDs.
 
-    properties: every broker property that has an effect. given: the names of those that the spec sets.
+    properties: every broker property that has an effect.
+    given: the names of those that the spec sets.
     addresses: (application's host, broker) -> (host name, port).
     batches: the bytes of each batch that was sent, by its name.
     quota_entities: the model's (type, name) of each entity that has had a quota.
     gaps: why the run does not show what Kafka would have done; see `note_gap`.
-    users: those of the spec. Without any, there is no SASL. credentials: those of SCRAM, by user and mechanism.
-    refused: why a connection was closed -> how often. shut_out: those reasons that are about TLS or a login.
+    users: those of the spec. Without any, there is no SASL.
+    credentials: those of SCRAM, by user and mechanism.
+    refused: why a connection was closed -> how often.
+    shut_out: those reasons that are about TLS or a login.
     unsupported: those that are about a request or a version which the cluster does not have.
     missing_topics: the first topics that clients have asked for when they did not exist.
     """
@@ -69,7 +72,10 @@ class SharedContext:
             self.gaps.append(gap)
 
     def refuse_client(self, why: str) -> None:
-        """Note that a client's TLS or SASL does not fit the cluster's. why: with what the user should change."""
+        """Note that a client's TLS or SASL does not fit the cluster's.
+
+        why: with what the user should change.
+        """
         self.refused[why] += 1
         self.shut_out[why] = None
 
@@ -150,8 +156,10 @@ class Step(Enum):
 class Login:
     """The SASL state of a connection.
 
-    wanted: the mechanism of the last handshake. mechanism: that of the first login, once it has succeeded.
-    began_us, expires_us: of the session. renewed_us: when the client last began to log in again.
+    wanted: the mechanism of the last handshake.
+    mechanism: that of the first login, once it has succeeded.
+    began_us, expires_us: of the session.
+    renewed_us: when the client last began to log in again.
     """
 
     step: Step = Step.DONE
@@ -166,10 +174,13 @@ class Login:
 class Session:
     """One connection from an application instance to a broker. Each of its frames carries it.
 
-    principal: the subject of the ACLs. fetched: the partitions that it has read.
+    principal: the subject of the ACLs.
+    fetched: the partitions that it has read.
     queue: a function that begins each request that has reached the broker. The first request is in progress.
-    active_us: when the broker last read from it or wrote to it. is_closed: the broker takes no more requests.
-    is_own: Fencepost has written on it for a test. was_throttled: its last Fetch was.
+    active_us: when the broker last read from it or wrote to it.
+    is_closed: the broker takes no more requests.
+    is_own: Fencepost has written on it for a test.
+    was_throttled: its last Fetch was.
     """
 
     number: int

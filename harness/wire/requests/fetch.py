@@ -145,18 +145,19 @@ class _Fetch:
         if request.get("replica_id", getattr(request.get("replica_state"), "replica_id", -1)) >= 0:
             return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER)
         fetch = FetchRequest(
-            *partition.key,
-            call.context.topic_id_of(partition.uuid) or None,
-            -1,
-            -1,
-            max(-1, wanted.get("current_leader_epoch", -1)),
-            wanted.fetch_offset,
-            wanted.get("last_fetched_epoch", -1),
-            0,
-            0,
-            max(1, max_bytes),
-            call.principal,
-            bool(request.isolation_level),
+            topic=partition.key[0],
+            partition=partition.key[1],
+            topic_id=call.context.topic_id_of(partition.uuid) or None,
+            replica_id=-1,
+            replica_epoch=-1,
+            current_leader_epoch=max(-1, wanted.get("current_leader_epoch", -1)),
+            fetch_offset=wanted.fetch_offset,
+            last_fetched_epoch=wanted.get("last_fetched_epoch", -1),
+            log_start_offset=0,
+            max_wait_us=0,
+            max_bytes=max(1, max_bytes),
+            principal=call.principal,
+            read_committed=bool(request.isolation_level),
         )
         response: FetchResponse = call.ask_now(fetch)
         if response.diverging and response.error is None:

@@ -135,14 +135,15 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
         raise _RefusedError("UNSUPPORTED_COMPRESSION_TYPE")
     # With acks=0 the model would not respond, but we need its error. Acks=1 is the same in everything else.
     append = ProduceRequest(
-        *partition.key,
-        (),
-        request.acks or 1,
-        max(0, request.timeout) * 1000,
-        call.principal,
-        max(-1, header.producer_id),
-        header.producer_epoch,
-        header.base_sequence,
+        topic=partition.key[0],
+        partition=partition.key[1],
+        values=(),
+        acks=request.acks or 1,
+        timeout_us=max(0, request.timeout) * 1000,
+        principal=call.principal,
+        producer_id=max(-1, header.producer_id),
+        producer_epoch=header.producer_epoch,
+        base_sequence=header.base_sequence,
         transactional_id=request.transactional_id if _is_transactional(data) else None,
         transaction_version=2 if call.version >= _TRANSACTION_2_VERSION else 1,
     )

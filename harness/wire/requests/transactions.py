@@ -147,15 +147,18 @@ def _respond_end(call: Call, response: Any) -> None:
 def handle_offset_commit(call: Call) -> None:
     """Commit offsets as a part of a transaction."""
     request, commit = call.request, Commit(call)
+    transactional_id, producer_id, producer_epoch = _producer(request)
     offsets = TxnOffsetCommitRequest(
-        *_producer(request),
-        request.group_id,
-        commit.offsets,
-        request.get("generation_id", -1),
-        request.get("member_id", ""),
-        request.get("group_instance_id"),
-        _transaction_version(call),
-        call.principal,
+        transactional_id=transactional_id,
+        producer_id=producer_id,
+        producer_epoch=producer_epoch,
+        group=request.group_id,
+        offsets=commit.offsets,
+        generation=request.get("generation_id", -1),
+        member_id=request.get("member_id", ""),
+        instance_id=request.get("group_instance_id"),
+        transaction_version=_transaction_version(call),
+        principal=call.principal,
         metadata=commit.metadata,
     )
     commit.send(call, offsets)

@@ -203,7 +203,10 @@ class ListeningMember(GroupMember):
         self._leave_group()
 
     def _leave_group(self) -> None:
-        """If it is held back, it is no member, and the consumer that it waits for will call `_on_released`."""
+        """Leave the group.
+
+        A member that is held back has already left, or waits for an earlier consumer to close, so it sends nothing.
+        """
         if self._is_held_back:
             return
         self._observe_heartbeats(False)

@@ -48,7 +48,7 @@ def test_runs_are_shown_and_rechecked_without_writing(server: StoreServer) -> No
     status, text = _get(server, "/runs/kraft-1/report")
     assert (status, "kraft-1 - Fencepost</title>" in text) == (200, True)
     status, text = _get(server, "/runs/kraft-1/check")
-    assert (status, json.loads(text)["verdict"] in ("valid", "invalid", "unknown")) == (200, True)
+    assert (status, json.loads(text)["verdict"]) == (200, "invalid")
     assert sorted(server.store.rglob("*")) == before
 
 

@@ -66,7 +66,10 @@ def _checked(name: str, value: Any, kind: type[T]) -> T:
 
 
 def _present(struct: _Struct, *names: str) -> Any:
-    """Return a field that every layout has. names: today's, then earlier ones."""
+    """Return a field that every layout has.
+
+    names: today's, then earlier ones.
+    """
     for name in names:
         if name in struct:
             return struct[name]

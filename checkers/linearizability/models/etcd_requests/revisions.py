@@ -111,7 +111,10 @@ def _watched(last: int, reading: ReadContext) -> dict[Change, str]:
 def _narrowed(
     failed: Operation, unexplained: dict[int, dict[Change, None]], times: _Times, refused: Sequence[int]
 ) -> Operation | None:
-    """Return it, or None if no answer can depend on it. refused: the revisions that were said to be compacted."""
+    """Return it, or None if no answer can depend on it.
+
+    refused: the revisions that were said to be compacted.
+    """
     request = failed.argument
     if failed.f == "compact":
         return failed if any(revision <= request for revision in refused) else None

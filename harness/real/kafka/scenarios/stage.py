@@ -38,8 +38,8 @@ class StepFailed(Exception):
 class Stage:
     """Runs one script in a thread. Implements `run.execution.Clients` and `Script`.
 
-    is_control: the script must leave out the step that causes the flaw. clients: one for each client node.
-    The faults are added to the spec as they happen.
+    is_control: the script must leave out the step that causes the flaw.
+    clients: one for each client node. The faults are added to the spec as they happen.
     """
 
     def __init__(
@@ -201,7 +201,10 @@ class Stage:
         return True
 
     def wait(self, words: str, condition: Callable[[], Any]) -> None:
-        """Wait until the condition holds. words: the condition, for the message of `StepFailed`."""
+        """Wait until the condition holds.
+
+        words: the condition, for the message of `StepFailed`.
+        """
         if not self.happens(condition, PATIENCE_S):
             raise StepFailed(f"waited {PATIENCE_S:g} s in vain until {words}")
 

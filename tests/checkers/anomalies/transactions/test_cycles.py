@@ -30,7 +30,7 @@ from fencepost.checkers.anomalies.transactions.graph import (
     WR,
     WW,
     DependencyGraph,
-    Evidence,
+    EdgeReason,
     real_time_order,
 )
 from fencepost.checkers.anomalies.transactions.list_append import analyse
@@ -57,7 +57,7 @@ def graphs(draw: st.DrawFn) -> DependencyGraph:
     graph = DependencyGraph([Transaction(node, node, "ok", 0, 1, []) for node in range(size)])
     pairs = st.tuples(st.integers(0, size - 1), st.integers(0, size - 1))
     for before, after in draw(st.lists(pairs, max_size=12)):
-        graph.link(before, after, draw(st.sampled_from(DATA)), Evidence("x", 1))
+        graph.link(before, after, draw(st.sampled_from(DATA)), EdgeReason("x", 1))
     for before, after in draw(st.lists(pairs, max_size=4)):
         graph.link(min(before, after), max(before, after), draw(st.sampled_from(ORDERS)))
     return graph
@@ -160,7 +160,7 @@ def test_the_paths_of_real_time_are_real_time(intervals: list[tuple[int, int, st
 def test_a_g_nonadjacent_is_found_beside_a_shorter_g2_item() -> None:
     graph = DependencyGraph([Transaction(node, node, "ok", 0, 1, []) for node in range(4)])
     for before, after, kind in ((0, 1, RW), (1, 2, WR), (2, 3, RW), (3, 0, WR), (1, 0, RW)):
-        graph.link(before, after, kind, Evidence("x", 1))
+        graph.link(before, after, kind, EdgeReason("x", 1))
     assert [(cycle.kind, cycle.nodes) for cycle in find_cycles(graph, Unlimited())] == [("G-nonadjacent", [0, 1, 2, 3])]
 
 
