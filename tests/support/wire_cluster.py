@@ -10,6 +10,7 @@ from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.spec import Topic, WireSpec, wire_spec
+from fencepost.histories.header import Header
 
 NOW_MS = 1_700_000_000_000
 _STEP_US = 2_000
@@ -73,12 +74,17 @@ class WireConnection:
         return None if frame is None else response_data(api, version, frame)
 
 
+def without_claims(header: Header) -> dict[str, object]:
+    """Return a header that is judged by its events. Only an application's run makes claims on a wire cluster."""
+    return {name: value for name, value in header.items() if name != "fired_faults"}
+
+
 def assert_valid(execution: WireExecution) -> None:
     """Finish the run, and assert that the cluster broke no rule and our code did not fail."""
     execution.finish()
     events = execution.recorder.events
     results = run_checkers(execution.header, events)
-    conclusion = conclude(execution.header, events, results)
+    conclusion = conclude(without_claims(execution.header), events, results)
     verdict, evidence = conclusion.verdict, conclusion.evidence
     assert not execution.context.gaps
     assert verdict == "valid", ([one.message for result in results for one in result.violations], evidence.reasons)

@@ -205,7 +205,7 @@ def test_none_after_a_write_is_a_lost_write(model: str) -> None:
             self.value = None if f == "crash" else self.value
             return super().invoke(client, f, argument)
 
-    with pytest.raises(NotLinearizable, match="read None but the register holds 1"):
+    with pytest.raises(NotLinearizable, match="read null but the register holds 1"):
         exercise(Forgetful(), Interleaving([WRITE, READ, CRASH, READ])).assert_linearizable(model)
 
 

@@ -5,7 +5,7 @@ import pickle
 from typing import Any
 
 import pytest
-from wire_cluster import WireCluster, WireConnection, assert_valid
+from wire_cluster import WireCluster, WireConnection, assert_valid, without_claims
 from wire_exchanges import EXCHANGES
 from wire_exchanges.records import produced
 from wire_messages import batch, request_frame, response_data
@@ -127,7 +127,7 @@ def test_a_fault_that_meets_nothing_has_not_happened(line: str, reason: str) -> 
     cluster.run_for(2_000_000)
     cluster.execution.finish()
     header, events = cluster.execution.header, cluster.execution.recorder.events
-    conclusion = conclude(header, events, run_checkers(header, events))
+    conclusion = conclude(without_claims(header), events, run_checkers(header, events))
     verdict, evidence = conclusion.verdict, conclusion.evidence
     assert (verdict, injected_faults(events)) == ("unknown", set())
     assert reason in evidence.reasons[0]
