@@ -101,7 +101,6 @@ _OF_SERVERS = (
     Trace(ev.MemberEpochSent, (ev.ConsumerGroupChanged,)),
     Trace(ev.TxnResponse, (ev.TxnRequest,)),
     Trace(ev.TxnStateWritten, (ev.TxnCoordinatorLoaded,)),
-    Trace(ev.MigrationState, (ev.MigrationWritten,), lambda driver: driver.state == "DUAL_WRITE"),
     Trace(ev.MigrationWritten, (ev.MigrationClaimed,)),
     Trace(ev.MigrationClaimed, (ev.MigrationState, ev.MigrationStep, ev.BrokerRegistration)),
 )

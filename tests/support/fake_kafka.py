@@ -67,7 +67,9 @@ class FakeKafka:
     def _metadata(self, broker: int, *_: Any) -> Any:
         if self.is_silent(broker):
             raise library.KafkaConnectionError
-        return Answer(controller_id=1, topics=[])
+        first = Answer(partition_index=0, leader_id=1, leader_epoch=0, isr_nodes=[1, 2], replica_nodes=[1, 2])
+        own = [Answer(name=name, topic_id=name, partitions=[first]) for name in list(self.settings) if name != FOREIGN]
+        return Answer(controller_id=1, topics=own)
 
     def describe_cluster(self) -> dict[str, Any]:
         return {"brokers": [{"broker_id": 1}, {"broker_id": 2}]}
