@@ -24,7 +24,7 @@ _PURPOSES = {
     "consumer-properties consumer-property client-library spring-profile",
     "A running cluster": "bootstrap-server command-config kill stop start pause",
     "Addresses and security": "host advertised-host port tls client-certs user",
-    "Output": "verbose json junit store records report explain patch",
+    "Output": "verbose json junit store records report explain patch reassignment",
 }
 
 
