@@ -4,4 +4,6 @@
 `scenario_run` finds the worst of one's `scripted_run`s, `table` combines the outcomes into `rows`, and `changes`
 tries other settings.
 `obstacles` adds what no simulation shows, `assessment` runs these steps, and `summary` and `screen` say what to do.
+`deployment` collects the facts, and `reliance` applies them to the rows. `remedies` turns the `proposals` into a
+`patch` and a `reassignment`.
 """

@@ -5,6 +5,7 @@ from typing import NamedTuple
 from fencepost.harness.advice.deployment import Deployment
 from fencepost.harness.advice.obstacles import some
 from fencepost.harness.advice.reliance import SIMULATED_IF_FALSE
+from fencepost.harness.advice.sentence import Sentence
 from fencepost.harness.cluster_files.facts import Fact, FactName
 
 
@@ -62,23 +63,24 @@ def _worth_naming(deployment: Deployment) -> list[Fact]:
     return [fact for fact in deployment.facts if fact.name is not FactName.DISKS or fact.remedy not in remedies]
 
 
-def fault_lines(deployment: Deployment) -> list[str]:
+def fault_lines(deployment: Deployment) -> list[Sentence]:
     """A sentence for each fact that is false."""
-    return [f"{WORDING[fact.name].action}: {_advice(fact, [fact.name])}" for fact in faults(deployment)]
+    return [_advice(WORDING[fact.name].action, [fact]) for fact in faults(deployment)]
 
 
-def question_lines(deployment: Deployment) -> list[str]:
+def question_lines(deployment: Deployment) -> list[Sentence]:
     """A sentence for each fact without a source. Facts that the same input would show share one."""
     names: dict[tuple[str, str, tuple[str, ...]], list[Fact]] = {}
     for fact in _worth_naming(deployment):
         if fact.holds is None:
             names.setdefault((fact.origin, fact.remedy, fact.nodes), []).append(fact)
-    return [f"Not known: {_advice(alike[0], [fact.name for fact in alike])}" for alike in names.values()]
+    return [_advice("Not known", alike) for alike in names.values()]
 
 
-def _advice(fact: Fact, names: list[FactName]) -> str:
-    where = f" ({fact.origin})" if fact.origin else ""
-    return f"{_brief(fact)}; {fact.remedy}{where}, or --assume {','.join(dict.fromkeys(names))}"
+def _advice(start: str, alike: list[Fact]) -> Sentence:
+    fact, names = alike[0], ",".join(dict.fromkeys(one.name for one in alike))
+    finding, where = f"{start}: {_brief(fact)}", f" ({fact.origin})" if fact.origin else ""
+    return Sentence(f"{finding}; {fact.remedy}{where}, or --assume {names}", f"{finding}{where}; or --assume {names}")
 
 
 def _brief(fact: Fact) -> str:

@@ -8,6 +8,7 @@ from fencepost.harness.advice.patch.edits import Edit, Patch
 from fencepost.harness.advice.patch.wishes import Given
 from fencepost.harness.advice.proposals import Proposal, proposals_of
 from fencepost.harness.advice.reassignment import Reassignment, reassignment_of
+from fencepost.harness.advice.sentence import Sentence
 from fencepost.harness.cluster_files.positions import position_of
 
 
@@ -15,8 +16,8 @@ from fencepost.harness.cluster_files.positions import position_of
 class Remedies:
     """The patch and the reassignment have only the changes that are needed."""
 
-    needed: list[str]
-    optional: list[str]
+    needed: list[Sentence]
+    optional: list[Sentence]
     patch: Patch
     reassignment: Reassignment
 
@@ -44,16 +45,14 @@ def remedies_of(advice: Advice, given: Given) -> Remedies:
     )
 
 
-def _sentences(proposals: Sequence[Proposal], patch: Patch) -> list[str]:
+def _sentences(proposals: Sequence[Proposal], patch: Patch) -> list[Sentence]:
     """A proposal that an earlier one covers only adds its places to that."""
     edits: dict[int, list[Edit]] = {}
     for place, proposal in enumerate(proposals):
         first = next((earlier for earlier in edits if proposals[earlier].covers(proposal)), place)
         edits.setdefault(first, []).extend(patch.edits_of(place))
-    return [
-        f"{proposals[place].words}{_where(proposals[place], own)}: {proposals[place].reason}"
-        for place, own in edits.items()
-    ]
+    briefs = {place: proposals[place].words + _where(proposals[place], own) for place, own in edits.items()}
+    return [Sentence(f"{brief}: {proposals[place].reason}", brief) for place, brief in briefs.items()]
 
 
 def _where(proposal: Proposal, edits: Sequence[Edit]) -> str:

@@ -104,11 +104,14 @@ def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = 
     table = advice.table
     groups_differ = any((row.groups_us or 0) >= UNTIL_REPAIRED_US > (row.writes_us or 0) for row in table.values())
     forms = _TABLE_FORMS if groups_differ else _TABLE_FORMS[1:]
-    # The changes matter more than the details of the table.
-    for columns, most in forms:
+    # To show all changes, give up the downtimes, then the reasons for the changes, then the names of rows.
+    attempts: list[tuple[Sequence[str], int, int | None]]
+    attempts = [(summary.needed, columns, most) for columns, most in forms if most is None]
+    attempts += [(summary.in_brief or summary.needed, columns, most) for columns, most in forms]
+    for changes, columns, most in attempts:
         page = _Page(width)
         _add_essentials(page, advice, summary, around.cluster, _condensed(table, around.times, page, columns, most))
-        left_out = _add_changes(page, summary.needed)
+        left_out = _add_changes(page, changes)
         if not left_out and page.add(_END, [], _LAST_LINES):
             break
     unshown = [count(left_out, "more change")] if left_out else []

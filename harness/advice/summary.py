@@ -10,6 +10,7 @@ from fencepost.harness.advice.flaws import removed_replica_warning
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US
 from fencepost.harness.advice.remedies import Remedies
 from fencepost.harness.advice.rows import EXPIRY, MAINTENANCE, ONE_FAILURE
+from fencepost.harness.advice.sentence import Sentence
 from fencepost.harness.advice.words import when
 from fencepost.harness.cluster_files.facts import FactName
 
@@ -55,6 +56,8 @@ class Summary:
     warnings: tuple[str, ...] = ()
     #: Those of `needed` that propose no value.
     besides_settings: tuple[str, ...] = ()
+    #: `needed` in fewer words.
+    in_brief: tuple[str, ...] = ()
     #: Whether --patch would print a diff.
     has_patch: bool = False
 
@@ -65,11 +68,8 @@ def summary_of(advice: Advice, without_effect: Sequence[str], remedies: Remedies
     without_effect: remarks on settings that have no effect.
     """
     found = [one for group in advice.groups for one in group.obstacles if not one.changes]
-    first = [
-        *fault_lines(advice.deployment),
-        *without_effect,
-        *(one.text for one in sorted(found, key=lambda one: one.headline is None)),
-    ]
+    texts = (*without_effect, *(one.text for one in sorted(found, key=lambda one: one.headline is None)))
+    first = [*fault_lines(advice.deployment), *(Sentence(text, text) for text in texts)]
     questions = question_lines(advice.deployment)
     needed = [*first, *remedies.needed, *questions]
     risk = _risk(advice)
@@ -79,11 +79,12 @@ def summary_of(advice: Advice, without_effect: Sequence[str], remedies: Remedies
         risk=risk,
         verdict=verdict,
         headline=headline,
-        needed=tuple(dict.fromkeys(needed)),
-        optional=tuple(remedies.optional),
+        needed=tuple(dict.fromkeys(one.whole for one in needed)),
+        in_brief=tuple(dict.fromkeys(one.brief for one in needed)),
+        optional=tuple(one.whole for one in remedies.optional),
         still_lost="" if verdict == INVALID else _still_lost(advice),
         warnings=tuple(filter(None, warnings)),
-        besides_settings=tuple(dict.fromkeys((*first, *questions))),
+        besides_settings=tuple(dict.fromkeys(one.whole for one in (*first, *questions))),
         has_patch=bool(remedies.patch.splices),
     )
 

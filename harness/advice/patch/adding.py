@@ -172,7 +172,8 @@ def _in_block(document: Document, node: Any, lines: list[str]) -> Splice:
         raise NotSafe(_LAYOUT)
     # A comment belongs to the entry below it.
     places.sort(key=lambda place: not document.line(place - 1).lstrip().startswith("#"))
-    last = node.value[-1][1] if is_mapping else node.value[-1]
+    *_, last_entry = node.value
+    last = last_entry[1] if is_mapping else last_entry
     if isinstance(last, yaml.ScalarNode) and last.start_mark.line == last.end_mark.line == max(places):
         places.append(max(places) + 1)
     return document.inserted(places[::-1], _indented(lines, indent))

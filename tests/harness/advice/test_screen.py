@@ -109,3 +109,10 @@ def test_it_warns_of_eligible_replicas_that_are_removed(
 ) -> None:
     printed = advise("broker", "--kafka-version", release, default_replication_factor=replicas)[1]
     assert ("ELR-REMOVED-REPLICA" in printed) == warns
+
+
+def test_a_full_screen_drops_reasons_before_changes() -> None:
+    table = dict.fromkeys(ROWS, RowResult((FailureOutcome(Evidence({"records": 1})),)))
+    advice = Advice(Plan(range(1), 1, Path()), release_of("kraft", None, None), [Assessment(Subject(cluster()), table)])
+    summary = Summary("none", INVALID, "Change needed.", ("a long change " * 20,) * 9, (), in_brief=("short",) * 9)
+    assert "  9. short." in [line.text for line in screen(advice, summary, Surroundings("a cluster", [], None, 10))]
