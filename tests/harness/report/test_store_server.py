@@ -1,8 +1,10 @@
 """The server of `fencepost serve`: what it lists, serves and refuses."""
 
 import json
+import re
 import shutil
 import threading
+from collections import Counter
 from collections.abc import Iterator
 from http.client import HTTPConnection
 from pathlib import Path
@@ -12,6 +14,7 @@ from browser import opened
 from command_line import in_process
 from locations import FORMAT_1
 
+from fencepost.checkers.core.claims import Checks, Claim, ClaimKind
 from fencepost.harness.report.store_server import StoreServer
 
 
@@ -85,6 +88,33 @@ def test_a_browser_lists_the_store(server: StoreServer, tmp_path: Path) -> None:
     assert console == []
     assert ("3 runs" in document, "1 campaign<" in document, "<img" in document) == (True, True, False)
     assert 'href="/runs/kraft-1/report"' in document
+    assert 'href="/campaigns/campaign-kraft-0-to-0"' in document
+
+
+def test_a_browser_shows_the_share_of_skipped_checks_by_rule(server: StoreServer, tmp_path: Path) -> None:
+    rules = {
+        "Complete": Checks(7),
+        "Rarely": Checks(1999, skipped=Counter({"<img src=x>": 1})),
+        "Often": Checks(30, skipped=Counter({"deleted-topic": 2, "lost-with-log": 8})),
+    }
+    claim = Claim(ClaimKind.REPLICATED_LOGS, rules=rules)
+    summary = {"verdict": "valid", "seeds": [{"verdict": "valid"}], "claims": [claim.to_json()]}
+    (server.store / "campaign-zk-1-to-1.json").write_text(json.dumps(summary))
+    url = f"http://127.0.0.1:{server.server_address[1]}/campaigns/campaign-zk-1-to-1"
+    document, console = opened(url, tmp_path / "profile")
+    assert console == []
+    assert [re.findall("<td>(.*?)</td>", row) for row in re.findall("<tr>(<td>.*?)</tr>", document)] == [
+        ["replicated logs", "held", "not tried: no failover or restart"],
+        ["Often", "30", "10", "25%", "8 lost-with-log, 2 deleted-topic"],
+        ["Rarely", "1,999", "1", "&lt;1%", "1 &lt;img src=x&gt;"],
+        ["Complete", "7", "0", "", ""],
+    ]
+
+
+def test_a_campaign_without_claims_has_a_page_but_a_damaged_one_has_none(server: StoreServer) -> None:
+    assert _get(server, "/campaigns/campaign-kraft-0-to-0")[0] == 200
+    (server.store / "campaign-damaged.json").write_text('{"seeds": [], "claims": [1]}')
+    assert _get(server, "/campaigns/campaign-damaged")[0] == 422
 
 
 def test_a_bad_store_or_address_gives_a_one_line_error(
