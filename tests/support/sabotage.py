@@ -77,6 +77,10 @@ class Run:
         events = [emptied(one) if _is_answer(one, kind) and one.value.get(field) else one for one in self.events]
         return verdict(self.header, events)
 
+    def with_fields(self, event: Event, **fields: object) -> str:
+        changed = event._replace(value={**event.value, **fields})
+        return verdict(self.header, [changed if one is event else one for one in self.events])
+
     def unnoticed_checkers(self, spoil: Spoil) -> list[str]:
         """Return the checkers that make fewer checks when they alone are spoilt, while the run stays valid."""
         spoilt = run_checkers(self.header, self.events, [spoil(checker) for checker in CHECKERS])

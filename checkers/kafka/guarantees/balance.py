@@ -2,13 +2,14 @@
 
 An acknowledged record is in a final read, or it is lost, or the history shows why no client could read it. Example: the
 final read of orders-0 is empty, although the leader's high watermark was past "p1-7". Nothing accounts for that record,
-so the claim stays open.
+so the claim stays open. If a partition is read at both isolation levels, one read does not make up for the other.
 """
 
 from collections.abc import Iterator, Mapping
 
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.kafka.guarantees.operations import OperationReader
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.plurals import count
 
 
@@ -18,18 +19,28 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, Count], clai
     lost: the records whose loss has been reported, each as `LOST` or `EXPECTED_LOSSES`.
     """
     read_back = {(read.key, record) for _, read in reader.finals for _, record in read.records}
+    contents = {read.index: {record for _, record in read.records} for _, read in reader.finals}
     unexplained: dict[str, int] = {}
     for key, send in reader.acknowledged:
         record = send.records[0]
+        reads = reader.final_reads_after(key, send)
+        lacking = [asked for asked, read in reads if record not in contents[read.index] and not _is_held_back(read)]
         if record in lost:
             claim.count(lost[record])
+        elif any(reader.why_absent(key, send, asked) is None for asked in lacking):
+            unexplained[key] = unexplained.get(key, 0) + 1
         elif (key, record) in read_back:
             claim.count(Count.READ_BACK)
-        elif (absence := reader.why_absent(key, send)) is None:
+        elif (absence := reader.why_absent(key, send, reads[-1][0] if reads else None)) is None:
             unexplained[key] = unexplained.get(key, 0) + 1
         else:
             claim.count(absence.fate)
             if absence.reason is not None:
                 claim.waive(absence.reason.name)
     for key, number in unexplained.items():
-        yield f"no final read of {key} shows {count(number, 'acknowledged record')}, and nothing explains that"
+        yield f"the final read of {key} lacks {count(number, 'acknowledged record')}, and nothing explains that"
+
+
+def _is_held_back(read: ev.FinalRead) -> bool:
+    """Whether an open transaction has kept it from the end of the log."""
+    return read.stable_offset is not None and read.stable_offset < (read.end_offset or 0)

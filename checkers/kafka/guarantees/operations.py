@@ -130,24 +130,31 @@ class OperationReader(Reader):
         sent = {send.records[0] for send in self.sends.get(key, ())}
         return {record for read in self.reads.get(key, ()) for record in read.records}.difference(sent)
 
-    def final_read_after(self, key: str, send: Send) -> Event | None:
-        """Return the invocation of the last final read of a partition that succeeded, if it began after the answer."""
+    def final_reads_after(self, key: str, send: Send) -> list[tuple[Event, ev.FinalRead]]:
+        """Return the last of a partition's `finals` at each isolation level, if it began after the send's answer."""
         answered = (send.answer or send.sent).index
-        later = [invocation for invocation, read in self.finals if read.key == key and invocation.index > answered]
-        return later[-1] if later else None
+        later = [(asked, read) for asked, read in self.finals if read.key == key and asked.index > answered]
+        last = {is_read_committed(asked): asked.index for asked, _ in later}
+        return [(asked, read) for asked, read in later if asked.index in last.values()]
 
-    def why_absent(self, key: str, send: Send) -> Absence | None:
-        """Return why no final read has an acknowledged record whose loss is not reported; None if nothing says why."""
-        read = self.final_read_after(key, send)
+    def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
+        """Return why a final read lacks an acknowledged record whose loss is not reported; None if nothing says why.
+
+        read: its invocation; None if none that began after the answer has succeeded.
+        """
         if read is None:
             return self._why_unread(key)
-        if send.acks not in self.promised_acks:
+        if send.acks not in self.promised_acks and not self.is_known_kept(key, send):
             return Absence(Count.EXPECTED_LOSSES, WEAK_ACKS)
         if send.is_transactional and (reason := self.why_misplaced(Partition(key), send).reason) is not None:
             return Absence(Count.EXPECTED_LOSSES, reason)
         finding = Finding(NO_CAUSE, ACKED.assumes, (*send.events, read.index), key)
         is_destroyed = self.state.policy.decide(finding).reason is not None
         return Absence(Count.EXPECTED_LOSSES, CATASTROPHE) if is_destroyed else None
+
+    def is_known_kept(self, key: str, send: Send) -> bool:
+        """Whether the cluster's own observations show that it has kept a record."""
+        return False
 
     def _why_unread(self, key: str) -> Absence | None:
         if any(read.key == key for _, read in self.finals):

@@ -92,10 +92,10 @@ class RealReader(OperationReader):
         if records:
             self.gaps.append(f"{count(records, 'record')} {words}")
 
-    def why_absent(self, key: str, send: Send) -> Absence | None:
+    def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
         if any(request.key == Partition(key).topic for request in self._requests):
             return Absence(Count.NOT_READ, DELETED_TOPIC)
-        return super().why_absent(key, send)
+        return super().why_absent(key, send, read)
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         assert send.promise is not None

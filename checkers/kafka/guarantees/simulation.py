@@ -13,7 +13,7 @@ from copy import copy
 from itertools import groupby
 
 from fencepost.checkers.core.claims import Count
-from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, batches_of, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Read, Send
@@ -174,9 +174,8 @@ class SimulationReader(OperationReader):
             is_internal=True,
         )
 
-    def why_absent(self, key: str, send: Send) -> Absence | None:
+    def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
         written = self.state.ledger.written(key, send.records[0])
-        read = self.final_read_after(key, send)
         for ledger, entry in reversed(written):
             if ledger.topic_id in self.state.metadata.removed:
                 return Absence(Count.NOT_READ, DELETED_TOPIC)
@@ -186,13 +185,17 @@ class SimulationReader(OperationReader):
                 return Absence(Count.EXPECTED_LOSSES, UNSEEN_BOUNCE)
             if read is not None and ledger.is_committed(entry) and entry.offset >= self._end_of(read):
                 return Absence(Count.NOT_READ, NOT_YET_DUE)
-        absence = super().why_absent(key, send)
+        absence = super().why_absent(key, send, read)
         is_lost = any(ledger.loss_of(entry) is not None for ledger, entry in written)
         return Absence(Count.LOST) if absence is None and is_lost else absence
 
+    def is_known_kept(self, key: str, send: Send) -> bool:
+        written = self.state.ledger.written(key, send.records[0])
+        return any(ledger.is_committed(entry) and _is_intact(ledger, entry) for ledger, entry in written)
+
     def _end_of(self, invocation: Event) -> int:
         """Return the offset up to which a final read must have got: a new leader's high watermark may lag."""
-        stable = [read.stable_offset for asked, read in self.finals if asked is invocation]
+        stable = [read.stable_offset for asked, read in self.finals if asked is invocation and is_read_committed(asked)]
         return min([self._readable[invocation.index], *(offset for offset in stable if offset is not None)])
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:

@@ -14,6 +14,7 @@ from soak_cases import soak_after
 
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
@@ -63,6 +64,33 @@ def test_one_announced_final_read_is_missing_or_refused(f: str) -> None:
         for one in valid.events
     ]
     assert verdict(valid.header, refused) != "valid"
+
+
+def _final_reads(valid: Run) -> list[ev.FinalRead]:
+    return [one for one in valid.events if isinstance(one, ev.FinalRead) and one.type == OK and one.records]
+
+
+def test_one_isolation_level_does_not_make_up_for_the_other() -> None:
+    valid = simulated("transactions")
+    reads = _final_reads(valid)
+    assert valid.with_fields(reads[0]) == "valid"
+    both = [read for read in reads if read.key == "orders-0"]
+    assert len({read.isolation_level for read in both}) == 2
+    for read in both:
+        assert valid.with_fields(read, records=[]) != "valid"
+
+
+def test_weak_acks_do_not_explain_the_absence_of_a_record_that_the_log_has_kept() -> None:
+    valid = simulated("kraft")
+    produces = [one for one in valid.events if isinstance(one, ev.Produce) and one.type == OK]
+    weak = {record for one in produces if one.acks == 1 for record in one.records}
+    read = next(read for read in _final_reads(valid) if read.records[0][1] in weak)
+    assert valid.with_fields(read, records=read.records[1:]) == "unknown"
+
+
+def test_a_stable_offset_does_not_limit_a_read_of_uncommitted_records() -> None:
+    valid = simulated("kraft")
+    assert valid.with_fields(_final_reads(valid)[0], records=[], stable_offset=0) == "unknown"
 
 
 def test_a_partition_that_the_workload_never_meant_to_read_is_waived() -> None:
