@@ -105,7 +105,7 @@ def test_a_sound_ensemble_keeps_every_rule_and_faults_that_did_not_happen_make_t
     assert report["verdict"] == "unknown"
     assert {checker["checker"]: checker["verdict"] for checker in report["checkers"]} == dict.fromkeys(
         ("znode-losses", "znode-writes", "session-order", "znode-locks", "service-after-heal", "evidence"), "valid"
-    ) | {"asked-faults": "unknown"}
+    ) | {"exits": "valid", "asked-faults": "unknown"}
     assert report["coverage"]["faults"] == {"expire-session": 1, "isolate": 1, "kill": 1, "power-loss": 1}
     assert report["coverage"]["operations"]["close ok"] >= 1
     assert [(skip["kind"], skip["why"]) for skip in report["skipped"]] == [
