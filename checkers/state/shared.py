@@ -21,7 +21,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INFO, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import split_partition, topic_of
 
 
 class SharedState:
@@ -107,7 +107,7 @@ class SharedState:
 
         A violation about something that did not happen points at it. Without a change, it is the last operation.
         """
-        topic, _, index = key.rpartition("-")
+        topic, index = split_partition(key)
         places = [(topic_id, int(index)) for topic_id in self.metadata.ids_of(topic) if index.isdecimal()]
         committed = (
             event

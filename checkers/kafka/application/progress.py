@@ -26,6 +26,7 @@ from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories.durations import rough_duration, seconds
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
 
 #: For a client's backoff and the start of a process.
@@ -287,7 +288,7 @@ class Progress:
         ]
         by_topic: dict[str, list[Send]] = {}
         for send in sends:
-            by_topic.setdefault(str(send.sent.key).rpartition("-")[0], []).append(send)
+            by_topic.setdefault(topic_of(str(send.sent.key)), []).append(send)
         for topic, listed in by_topic.items():
             failed = _unacknowledged_tail(listed)
             since_us = max(self.healed_us, failed[0].sent.time_us) if failed else self.now_us
@@ -351,4 +352,4 @@ def _limit_ms(reader: ApplicationReader) -> int:
         names.append("group.consumer.session.timeout.ms")  # with KIP-848 the broker sets it
     cluster_ms = sum(int(header.properties.get(name) or 0) for name in names)
     is_silent = any(one.event.f == "power-loss" for one in reader.faults.values())
-    return sum(timeouts_ms.values()) + cluster_ms + _MARGIN_MS + _SOCKET_TIMEOUT_MS * is_silent
+    return sum(timeouts_ms.values()) + cluster_ms + _MARGIN_MS + (_SOCKET_TIMEOUT_MS if is_silent else 0)

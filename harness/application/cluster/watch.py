@@ -37,10 +37,12 @@ _RARER = 10
 
 
 class Status(NamedTuple):
-    """is_caught_up: the faults have ended, the groups are at the end, and the output is quiet.
+    """How far the running application is.
 
+    is_caught_up: the faults have ended, the groups are at the end, and the output is quiet.
     is_stalled: the time limit for progress has passed, so the verdict will be INVALID.
-    words: what it waits for. has_recovered: the faults have ended, and it has caught up or is working again.
+    words: what it waits for.
+    has_recovered: the faults have ended, and it has caught up or is working again.
     is_back: the faults have ended, and each group has all its members and has moved on since.
     behind: the instances of the groups that have records left; all if there is no such group.
     is_starting: as that of `Progress`.
@@ -111,7 +113,18 @@ class ProgressWatch:
         written = [key for key, each in reader.partitions.items() if each.sends and not each.is_deleted]
         logs = list(current_logs(cluster, written, is_final=False))
         for node, partition, value in logs:
-            reader.feed(Event(len(events), cluster.now_us, OBSERVE, "app-log", None, node, partition, value))
+            reader.feed(
+                Event(
+                    index=len(events),
+                    time_us=cluster.now_us,
+                    type=OBSERVE,
+                    f="app-log",
+                    process=None,
+                    node=node,
+                    key=partition,
+                    value=value,
+                )
+            )
         return len(logs) == len(written)
 
     def _read_contents(self, now_us: int) -> None:
@@ -119,7 +132,18 @@ class ProgressWatch:
         execution, sent, self._unopened = self._server.execution, self._unopened, {}
         spec, context = execution.wire_spec.contents or ContentSpec(), execution.context
         for partition, value in batch_contents(spec, sent, context.batches, context.limits.decompressed_bytes):
-            self._reader.feed(Event(self._events, now_us, OBSERVE, "app-records", None, None, partition, value))
+            self._reader.feed(
+                Event(
+                    index=self._events,
+                    time_us=now_us,
+                    type=OBSERVE,
+                    f="app-records",
+                    process=None,
+                    node=None,
+                    key=partition,
+                    value=value,
+                )
+            )
 
     def _next_fault_us(self, execution: WireExecution) -> int | None:
         """Return when the last hand-written fault that has not begun is due: 0 if it waits for a point."""
