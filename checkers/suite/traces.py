@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.rule import KRAFT, WITH_ZOOKEEPER
 from fencepost.checkers.suite.accounts import ByKind, all_of
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary.declaration import Declared
 
@@ -106,7 +106,8 @@ _OF_SERVERS = (
 )
 #: What servers record when they serve a client, and what the client records when it is served.
 _OF_CLIENTS = (
-    Trace(ev.Produce, (ev.ProduceAnswered,), lambda produce: produce.acks == ev.ACKS_ALL),
+    # A leader that recognises the retry of an idempotent batch acknowledges it without an event.
+    Trace(ev.Produce, (ev.ProduceAnswered,), lambda produce: produce.acks == ev.ACKS_ALL and not produce.idempotent),
     Trace(ev.CommitOffsets, (ev.OffsetCommitAccepted,), lambda commit: commit.offsets),
     Trace(ev.GroupRequest, (ev.GroupHeartbeats,), lambda request: request.api == "heartbeat"),
     Trace(ev.GroupHeartbeats, (ev.GroupResponse,)),
@@ -117,7 +118,6 @@ _OF_CLIENTS = (
 )
 #: The same for a user's program.
 _OF_PROGRAMS = (
-    Trace(ev.AppProduce, (ev.ProduceAnswered,), lambda produce: produce.acks == ev.ACKS_ALL),
     Trace(ev.ProduceAnswered, (ev.AppProduce,), lambda answer: not answer.key.startswith("__")),
     Trace(ev.OffsetCommitAccepted, (ev.AppCommit,)),
     Trace(ev.AppCommit, (ev.OffsetCommitAccepted,), lambda commit: commit.offsets and not commit.transactional_id),
@@ -138,6 +138,8 @@ def missing_traces(header: Header, events: ByKind) -> Iterator[str]:
             yield f"it has no {missing[0]}, although event {cause.index} ({cause.f}) cannot happen without one"
     if header.target is not None:
         return
+    if ev.ProduceAnswered.F not in events and (cause := _first_without_retry(events)):
+        yield f"it has no {ev.ProduceAnswered.F}, although event {cause.index} ({cause.f}) cannot happen without one"
     for transition in _TRANSITIONS:
         if transition.effect.F not in events and (cause := _first_transition(transition, events)):
             yield f"it has no {transition.effect.F}, although event {cause.index} ({cause.f}) must come after one"
@@ -151,6 +153,17 @@ def _traces_of(header: Header) -> list[Trace]:
     if header.voters:
         traces.append(Trace(ev.FinalOffsets, (ev.RaftState, ev.MetadataApplied), modes=(KRAFT,)))
     return traces
+
+
+def _first_without_retry(events: ByKind) -> Event | None:
+    """Return an acknowledgement with acks=all of a program's first request to a partition, which cannot be a retry."""
+    requests: dict[str, int] = {}
+    for produce in all_of(events, ev.AppProduce):
+        if produce.type == INVOKE:
+            requests[produce.key] = requests.get(produce.key, 0) + 1
+        elif produce.type == OK and produce.acks == ev.ACKS_ALL and requests.get(produce.key) == 1:
+            return produce
+    return None
 
 
 def _first_transition(transition: Transition, events: ByKind) -> Event | None:
