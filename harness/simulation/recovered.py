@@ -39,6 +39,7 @@ def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bo
                 if "zookeeper" in node
             ]
         )
+        and _knows_sessions([node["zookeeper"] for node in nodes if "zookeeper" in node], brokers)
         and _has_idle_controller([node["controller"] for node in nodes if "controller" in node])
         and all(broker["state"] == "RUNNING" and not broker.get("fenced") for broker in brokers)
         and _have_same_metadata(brokers)
@@ -46,6 +47,12 @@ def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bo
         and all(group["state"] in _SETTLED for broker in brokers for group in broker["groups"].values())
         and not any(_is_unfinished(one) for broker in brokers for one in broker.get("transactions", {}).values())
     )
+
+
+def _knows_sessions(zookeepers: Collection[Mapping[str, Any]], brokers: Collection[Mapping[str, Any]]) -> bool:
+    """An ensemble that has lost its disks refuses the brokers, which still believe in their sessions."""
+    believed = [broker for broker in brokers if broker.get("session")]
+    return not zookeepers or max(server["tree"]["sessions"] for server in zookeepers) >= len(believed)
 
 
 def _is_unfinished(transaction: Mapping[str, Any]) -> bool:

@@ -258,3 +258,10 @@ def test_catastrophic_faults_are_not_generated_by_default() -> None:
     assert {fault.kind for fault in drawn["beyond"]} == set(selected_kinds("beyond", "kraft"))
     with pytest.raises(FaultError, match="beyond is for --mode kraft and zk only"):
         selected_kinds("all,beyond", "migration")
+
+
+def test_an_ensemble_that_has_forgotten_the_brokers_sessions_has_not_recovered() -> None:
+    result = run(RunSpec(seed=732, mode="zk", draw_from="beyond", duration_us=6_000_000, draws_cluster=True))
+    assert result.coverage.faults["wiped-disk"] == 3
+    assert "recovered" not in {event.f for event in result.events}
+    assert result.verdict == "valid"
