@@ -18,8 +18,15 @@ from fencepost.histories.header import Header
 
 #: The checkers of the user's program. Their gaps speak of it, and so need no checker's name before them.
 OWN_CHECKERS = (Application.name, ClientLibrary.name)
-#: Whether these get anything to compare depends on what happens in the run.
-_MAY_BE_IDLE = (ClaimKind.TRANSACTIONS, ClaimKind.CONSUMER_GROUPS, ClaimKind.RECOVERY)
+#: Whether these get anything to compare depends on what happens in the run. If anything was acknowledged, the
+#: balance keeps the first two open until it is accounted for.
+_MAY_BE_IDLE = (
+    ClaimKind.ACKNOWLEDGED_RECORDS,
+    ClaimKind.COMMITTED_OFFSETS,
+    ClaimKind.TRANSACTIONS,
+    ClaimKind.CONSUMER_GROUPS,
+    ClaimKind.RECOVERY,
+)
 
 
 def conclude(

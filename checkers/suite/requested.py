@@ -4,7 +4,7 @@ The header stores them. So a claim stays open even if the field that calls for i
 """
 
 from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind
-from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.checkers.core.rule import ENSEMBLE, ZK
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.run.requested_faults import claims_about_faults
@@ -23,11 +23,6 @@ _OF_OPERATIONS = {
     ClaimKind.COMMITTED_OFFSETS: ("commit-offsets", "final-offsets"),
     ClaimKind.ACKNOWLEDGED_RECORDS: ("produce", "txn"),
     ClaimKind.CONSUMER_GROUPS: ("subscribe",),
-}
-#: Real brokers show these only if their observer can see the event.
-_OF_OBSERVATIONS = {
-    ClaimKind.SINGLE_CONTROLLER: "raft-state",
-    ClaimKind.EPOCH_FENCING: "stale-request",
 }
 
 
@@ -56,8 +51,12 @@ def _of_cluster(header: Header) -> list[ClaimKind]:
     if header.mode == ENSEMBLE:
         return [ClaimKind.CONSISTENCY, ClaimKind.RECOVERY]
     if header.is_real_kafka:
-        kinds = [kind for kind, observation in _OF_OBSERVATIONS.items() if header.offers(observation)]
-        kinds += [ClaimKind.COMMITTED_OFFSETS, ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.RECOVERY]
+        kinds = [ClaimKind.COMMITTED_OFFSETS, ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.RECOVERY]
+        # From outside, only a quorum shows two leaders of one epoch. ZooKeeper has one /controller by construction.
+        if header.mode != ZK and header.offers("raft-state"):
+            kinds.append(ClaimKind.SINGLE_CONTROLLER)
+        if header.offers("stale-request"):
+            kinds.append(ClaimKind.EPOCH_FENCING)
     else:
         kinds = list(_OF_EVERY_SIMULATION)
         kinds += [kind for kind, names in _OF_OPERATIONS.items() if any(name in header.operations for name in names)]

@@ -18,11 +18,14 @@ from fencepost.checkers.kafka.run.gaps import BeyondPromises
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.analysis.coverage import Coverage
+from fencepost.harness.runs.run import run as simulate
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.header import Header
 
 _CHECKED = Result("checked", claims=[Claim(ClaimKind.SINGLE_CONTROLLER, confirmed=3)])
 _VIOLATED = Result("violated", claims=[Claim(ClaimKind.EPOCH_FENCING, refuted=1)])
@@ -176,3 +179,15 @@ def test_a_run_needs_each_kind_of_fault_that_it_names(fencepost: Command) -> Non
     assert (code, [gap["kind"] for gap in report["gaps"]]) == (2, ["fault-missed"])
     assert [claim["subject"] for claim in report["claims"] if claim["status"] == "open"] == ["remove-controller"]
     assert fencepost("check", report["run_directory"])[0] == 2
+
+
+def test_a_claim_is_waived_if_nothing_was_acknowledged_and_only_if_its_checker_ran() -> None:
+    spec = RunSpec(1, duration_us=1_000_000, faults=[], workload=[])
+    idle = simulate(spec)
+    header = with_claims(idle.header.updated(Header(operations=["commit-offsets", "produce"])))
+    conclusion = conclude(header, idle.events, idle.results)
+    waived = {claim.kind for claim in conclusion.claims if claim.status == "waived"}
+    assert conclusion.verdict == VALID
+    assert waived >= {ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.COMMITTED_OFFSETS}
+    others = [one for one in idle.results if all(claim.kind != ClaimKind.COMMITTED_OFFSETS for claim in one.claims)]
+    assert conclude(header, idle.events, others).verdict == UNKNOWN

@@ -12,8 +12,10 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.checkers.suite.registry import CHECKERS, RULES, find_rule
+from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, MARKS, OBSERVATIONS, OPERATIONS
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.nemesis.kinds import KINDS
@@ -105,3 +107,11 @@ def test_every_checker_with_rules_works_for_a_guarantee():
     """The two checkers of a user's program choose their claims from the header."""
     unclaimed = [checker.name for checker in CHECKERS if checker.rules and not checker.claim.is_guarantee]
     assert unclaimed == list(OWN_CHECKERS), "set their `claim`"
+
+
+@pytest.mark.parametrize("target", [None, "kafka"])
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_each_claim_has_a_checker_that_can_settle_it(mode, target):
+    header = Execution(RunSpec(1, mode=mode)).header.updated(Header(target=target, observations=None))
+    settled = {checker.claim for checker in CheckerSet(header).checkers}
+    assert {kind for kind, _ in with_claims(header).claims} <= settled
