@@ -33,6 +33,8 @@ from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.kafka.transactions.disturbances import overtaking_after_expiry
 from fencepost.checkers.policy.causes import DELETED_TOPIC, PRODUCER_EXPIRED, Cause
+from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import (
     COMMIT,
@@ -315,13 +317,13 @@ class Markers(TransactionChecker):
                 return
 
     def _offsets_of(self, transaction: Transaction) -> list[Appended]:
-        """Return the committed records of the transaction's offsets. Its retries may have written them again."""
+        """Return the lasting records of the transaction's offsets. Its retries may have written them again."""
         did = transaction.completion
         commits = self._offsets.get((transaction.id, str(sorted(transaction.completion.offsets.items()))), ())
         return [
             each
             for each in commits
-            if each.partition.is_committed(each.entry)
+            if (each.partition.is_committed(each.entry) or _is_acknowledged(each.partition, each.entry))
             and (each.producer_id, each.producer_epoch) == (did.producer_id, did.producer_epoch)
             and transaction.invocation.index < each.event.index < transaction.completion.index
         ]
@@ -362,13 +364,15 @@ class Markers(TransactionChecker):
         written = {each.entry.record for each in records}
         ledger = self.state.ledger
         for partition, record, _ in transaction.completion.sends:
-            is_acknowledged = any(
-                found.is_required(entry) and entry in found.acknowledged_only
-                for found, entry in ledger.written(partition, record)
-            )
+            is_acknowledged = any(_is_acknowledged(found, entry) for found, entry in ledger.written(partition, record))
             if record not in written and not is_acknowledged:
                 return f"its record {record} for {partition}"
         return "its offsets" if transaction.completion.offsets and not offsets else ""
+
+
+def _is_acknowledged(partition: PartitionLedger, entry: LogEntry) -> bool:
+    """Whether a leader acknowledged the entry after it was deposed. It must stay, although it is not yet committed."""
+    return partition.is_required(entry) and entry in partition.acknowledged_only
 
 
 def _first_copy(decision: State) -> State:
