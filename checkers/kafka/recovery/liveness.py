@@ -345,7 +345,8 @@ class Liveness(RecoveryChecker):
             self.report_unrecovered(rule, what, attempts.event, key=key, cause=cause)
         self.compared(CONSUMED, self._operations.count_consumed())
         for key, written, polls in self._operations.unconsumed():
-            if key in names and polls is None:
+            # A write that is older than its partition was deleted with an earlier topic of that name.
+            if key in names and (polls is None or written.time_us < metadata.created_us[names[key]]):
                 self.skip(CONSUMED, causes.NOT_OBSERVED)
             elif key in names:
                 self.compared(CONSUMED)

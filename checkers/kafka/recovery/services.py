@@ -167,7 +167,7 @@ class LateOperations(Consumer):
         #: partition -> client -> the number of its successful polls that began after that write
         self._polled: dict[str, Counter[int]] = defaultdict(Counter)
         #: partition -> consumer -> the number of those polls that fetched it, if consumers report their partitions
-        self._read_by_owners: dict[str, Counter[str | None]] = defaultdict(Counter)
+        self._read_by_owners: dict[str, Counter[str | None]] = {}
         #: (client, partition) for which a poll was not counted, because it did not reach the leader
         self._unreached: set[tuple[int, str]] = set()
         #: The clients that poll late, and the partitions from which these polls returned records.
@@ -233,9 +233,9 @@ class LateOperations(Consumer):
                 continue
             is_held_back = poll.isolation_level == READ_COMMITTED and logs.is_held_back(written, invocation)
             if poll.partitions is not None:
-                could_read = key in poll.partitions and not is_held_back
-                if could_read:
-                    self._read_by_owners[key][poll.consumer] += 1
+                owners = self._read_by_owners.setdefault(key, Counter())
+                if key in poll.partitions and not is_held_back:
+                    owners[poll.consumer] += 1
             if poll.partitions is not None or not is_held_back:
                 self._polled[key][client] += 1
 
@@ -267,9 +267,11 @@ class LateOperations(Consumer):
             if topic not in self._subscribed or key in self._consumed:
                 continue
             polled = self._polled[key]
-            by_one_owner = max(self._read_by_owners[key].values(), default=2)
-            fewest = min([by_one_owner, *(polled[client] for client in self._consumers)])
-            yield key, written, polled.total() if fewest >= 2 and topic not in self._denied else None
+            counts = [polled[client] for client in self._consumers]
+            if key in self._read_by_owners:
+                counts.append(max(self._read_by_owners[key].values(), default=0))
+            is_proof = min(counts, default=0) >= 2 and topic not in self._denied
+            yield key, written, polled.total() if is_proof else None
 
 
 def _shows_recovery(invocation: Event) -> bool:

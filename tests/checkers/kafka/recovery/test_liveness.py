@@ -395,6 +395,17 @@ def test_each_owner_of_a_partition_may_miss_its_leader_once(owners, expected):
     assert rules(history) == expected
 
 
+def test_polls_of_other_partitions_prove_nothing():
+    history = healed()
+    history.client("invoke", "subscribe", "billing", {"topics": ["orders"]}, at_us=16 * SECOND)
+    history.client("ok", "subscribe", "billing", {"topics": ["orders"]})
+    produce(history, "ok", None, 17 * SECOND)
+    for _ in range(2):
+        history.client("invoke", "poll", None, {})
+        history.client("ok", "poll", None, {"records": {}, "consumer": "a", "partitions": ["clicks-0"]})
+    assert rules(history) == []
+
+
 def test_a_client_may_learn_both():
     history = healed()
     for error in ("DISCONNECTED", "NOT_LEADER_OR_FOLLOWER"):
@@ -402,9 +413,7 @@ def test_a_client_may_learn_both():
     assert rules(history) == []
 
 
-def test_an_operation_that_began_before_the_topic_existed_is_ignored():
-    history = healed()
-    history.client("invoke", "produce", "clicks-0", {"records": ["p0-1"], "acks": -1}, at_us=16 * SECOND)
+def create_clicks(history):
     history.applied(
         1,
         22,
@@ -426,6 +435,29 @@ def test_an_operation_that_began_before_the_topic_existed_is_ignored():
             },
         ),
     )
+
+
+@pytest.mark.parametrize(("is_created_later", "expected"), [(True, []), (False, ["EventuallyConsumed"])])
+def test_a_write_to_an_earlier_topic_of_the_same_name_need_not_be_consumed(is_created_later, expected):
+    history = healed()
+    for kind in ("invoke", "ok"):
+        history.client(kind, "subscribe", "billing", {"topics": ["clicks"]}, at_us=16 * SECOND)
+    if not is_created_later:
+        create_clicks(history)
+    for kind in ("invoke", "ok"):
+        history.client(kind, "produce", "clicks-0", {"records": ["p0-1"], "acks": -1})
+    if is_created_later:
+        create_clicks(history)
+    for _ in range(2):
+        history.client("invoke", "poll", None, {})
+        history.client("ok", "poll", None, {"records": {}})
+    assert rules(history) == expected
+
+
+def test_an_operation_that_began_before_the_topic_existed_is_ignored():
+    history = healed()
+    history.client("invoke", "produce", "clicks-0", {"records": ["p0-1"], "acks": -1}, at_us=16 * SECOND)
+    create_clicks(history)
     history.client(
         "fail", "produce", "clicks-0", {"records": ["p0-1"], "acks": -1}, error="NEVER_SENT", at_us=18 * SECOND
     )
