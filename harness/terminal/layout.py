@@ -37,6 +37,7 @@ class Rank(IntEnum):
     IMPORTANT = auto()
     STEP = auto()
     SMALLEST_SCHEDULE = auto()
+    OTHER_STACKS = auto()
     SHRUNK_VIOLATION = auto()
     FAULT_STEP = auto()
     LAST_MISTAKE_REMARK = auto()

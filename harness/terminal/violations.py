@@ -75,4 +75,10 @@ def add_details(screen: Screen, details: Iterable[str]) -> None:
         label, _, line = detail.partition(": ")
         by_label.setdefault(label, []).append(line)
     for label, lines in by_label.items():
-        (screen.listed if label in ("keys", "stack") else screen.quote)(label, lines, Rank.PROGRAM_OUTPUT)
+        if label == "stack":
+            screen.listed(label, lines[:1], Rank.PROGRAM_OUTPUT)
+            screen.listed(label, lines[1:], Rank.OTHER_STACKS)
+        elif label == "keys":
+            screen.listed(label, lines, Rank.PROGRAM_OUTPUT)
+        else:
+            screen.quote(label, lines, Rank.PROGRAM_OUTPUT)
