@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class Sentence(NamedTuple):
-    """brief: the same without its reason or remedy, for a screen that is full."""
+    """One statement in two lengths. `brief` leaves out the reason or remedy, for a screen that is full."""
 
     whole: str
     brief: str
