@@ -237,7 +237,7 @@ class _Group:
         wanted = checker.needs.union(consumed.intersection(_OPERATIONS)) or consumed
         if result.verdict == VALID and wanted and wanted.isdisjoint(route.events[0].f for route in self._all_routes):
             result.is_applicable = False
-        # A history without claims is of an earlier release, and is judged by what it has.
+        # A history without claims is of an earlier release, and is checked by what it has.
         if checker.is_applicable and checker.header.claims is not None:
             for rule, kinds in checker.due.items():
                 if not checker.checks_of(rule) and (cause := next(filter(checker.is_due, self._all(kinds)), None)):

@@ -53,7 +53,7 @@ class Readiness:
         return sorted(self._partitions - {partition for _, partition in self._reads})
 
     def restart_clock(self) -> None:
-        """Begin to wait anew, because the application has only now been told what to read."""
+        """Begin to wait again, because the application has only now been told what to read."""
         self._news_us = self._execution.cluster.now_us
 
     def is_due(self, running: Collection[int]) -> bool:
