@@ -9,6 +9,7 @@ from fencepost.harness.simulation.spec import RunSpec
 
 #: Markers for downtimes that no timeout ends. They exceed every real downtime, so `max` gives the worst.
 UNTIL_REPAIRED_US, PERMANENT_US = 1 << 60, 1 << 61
+NOTHING_ACKNOWLEDGED = "no record was acknowledged, so none could be lost"
 
 
 class DataLoss(IntEnum):
@@ -62,7 +63,7 @@ class FailureOutcome:
 def worse_of(first: FailureOutcome, second: FailureOutcome) -> FailureOutcome:
     """Merge two runs of one scenario into one outcome with the losses, downtimes and gaps of both."""
     worse, other = (second, first) if second.loss > first.loss else (first, second)
-    worse.evidence.gap(*other.evidence.gaps)
+    worse.evidence.gap(*worse.evidence.reasons, *other.evidence.reasons)
     return replace(
         worse,
         records=max(first.records, second.records),

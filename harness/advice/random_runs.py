@@ -2,14 +2,15 @@
 
 from dataclasses import replace
 
-from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.claims import ClaimKind, Count
+from fencepost.checkers.core.decision import INVALID, Evidence
 from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.record_rules import ACKED
 from fencepost.checkers.kafka.replication.committed_records import COMPLETENESS, NOWHERE
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.advice.layout import layout_of
-from fencepost.harness.advice.outcome import DataLoss, FailureOutcome
+from fencepost.harness.advice.outcome import NOTHING_ACKNOWLEDGED, DataLoss, FailureOutcome
 from fencepost.harness.advice.scenario_run import reduced
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.runs.run import RunResult, run
@@ -48,13 +49,15 @@ def check_run(spec: RunSpec) -> FailureOutcome:
     ]
     messages = {violation.rule: violation.message for violation in reversed(violations)}
     rule = next((rule for rule in _LOSS_RULES if rule in messages), None)
-    gaps = [gap.message for gap in result.gaps if gap.kind.reported is not GapKind.FAULT_MISSED]
+    gaps = _gaps(result)
     is_set_aside = not violations and not gaps and not injected_faults(result.events)
     evidence = Evidence(gaps=[f"in a run with random faults, {gap}" for gap in gaps])
     if is_set_aside:
         evidence.leave_out("runs with random faults that prove nothing")
     else:
         evidence.check("runs with random faults")
+        if not gaps and not _has_acknowledged_records(result):
+            evidence.gap(NOTHING_ACKNOWLEDGED)
     has_commits = any(event.f == "commit-offsets" and event.type == OK for event in result.events)
     outcome = FailureOutcome(
         evidence,
@@ -78,6 +81,18 @@ def check_run(spec: RunSpec) -> FailureOutcome:
         example=messages.get(ACKED.name, messages[rule]),
         faults=_faults_before(result, min(violation.time_us for violation in losses)),
     )
+
+
+def _gaps(result: RunResult) -> list[str]:
+    gaps = list(result.gaps)
+    if result.verdict == INVALID:  # a tolerated duplicate is enough for that, and such a run does not list every gap
+        gaps += [gap for claim in result.claims for gap in claim.gaps]
+    return [gap.message for gap in dict.fromkeys(gaps) if gap.kind.reported is not GapKind.FAULT_MISSED]
+
+
+def _has_acknowledged_records(result: RunResult) -> bool:
+    claims = [claim for claim in result.claims if claim.kind == ClaimKind.ACKNOWLEDGED_RECORDS]
+    return any(claim.counts[Count.ACKNOWLEDGED] for claim in claims)
 
 
 def _faults_before(result: RunResult, time_us: int) -> tuple[str, ...]:

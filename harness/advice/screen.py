@@ -233,5 +233,7 @@ def _name(name: str, row: RowResult) -> str:
 
 def _unknown(advice: Advice) -> str:
     """Say why rows are UNKNOWN, unless a needed change does."""
-    reasons = [gap for row in advice.table.values() for gap in row.evidence_of_runs.gaps]
+    # A loss settles the row's data, and leaves only its downtime open.
+    rows = [row for row in advice.table.values() if not row.loss or row.writes_us is not None]
+    reasons = [gap for row in rows for gap in row.evidence_of_runs.gaps]
     return f"UNKNOWN: {'; '.join(dict.fromkeys(reasons))}" if reasons else ""

@@ -18,6 +18,7 @@ from fencepost.harness.advice.driver import Driver
 from fencepost.harness.advice.guarantees import check_guarantees
 from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.outcome import (
+    NOTHING_ACKNOWLEDGED,
     PERMANENT_US,
     UNTIL_REPAIRED_US,
     DataLoss,
@@ -379,6 +380,8 @@ class ScriptedRun:
         is_recovered = self._await_recovery()
         acknowledged = copies.acknowledged
         evidence.check("acknowledged records", len(acknowledged))
+        if not acknowledged:
+            evidence.gap(NOTHING_ACKNOWLEDGED)
         evidence.check("committed offsets", self._has_groups)
         outcome = FailureOutcome(evidence, writes_us=writes_us, groups_us=groups_us, copies=copies.fewest)
         if had_empty_leader or not self._knows_topic():

@@ -36,6 +36,8 @@ class RowResult:
                 series.add(UNKNOWN, [NO_FAULT_INJECTED])
             else:
                 series.add(decide(bool(outcome.loss), outcome.evidence))
+                # Each scenario is another failure, so the comparisons of one cannot stand in for those of another.
+                evidence.gap(*outcome.evidence.reasons)
         if series.has_too_many_set_aside:
             evidence.gap("most runs of the row random had no fault; raise --duration")
         return evidence
