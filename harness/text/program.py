@@ -12,7 +12,7 @@ NAME = "fencepost"
 def runnable(command: str) -> str:
     """Replace the leading `fencepost` by the program's path if it is not on the PATH, as after `make campaign`."""
     called = sys.argv[0]
-    if os.path.basename(called) != NAME or _is_on_the_path(called):
+    if not command.startswith(NAME) or os.path.basename(called) != NAME or _is_on_the_path(called):
         return command
     near = os.path.relpath(called)
     return shlex.quote(called if near.startswith(os.pardir) else near) + command.removeprefix(NAME)

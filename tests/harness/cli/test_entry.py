@@ -174,6 +174,7 @@ def test_commands_to_copy_can_be_run_from_here(monkeypatch, tmp_path):
     monkeypatch.setattr(sys, "argv", [str(program)])
     monkeypatch.setenv("PATH", "/nowhere")
     assert runnable("fencepost bugs") == "bin/fencepost bugs"
+    assert runnable("try: bin/fencepost bugs") == "try: bin/fencepost bugs"
     monkeypatch.setenv("PATH", str(program.parent))
     assert runnable("fencepost bugs") == "fencepost bugs"
 
