@@ -148,8 +148,10 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
     reasons = (conductor.gap, feeder.failure) if is_over else (late,)
     cluster.course.gaps += [Gap(GapKind.UNFINISHED, why) for why in reasons if why]
     if server.lag.skipped_us > _HOPELESS_LAG_US:
-        cluster.course.doubt = "the run was ended early, because the machine was too slow to keep time; lower --jobs"
-        cluster.course.gaps.append(Gap(GapKind.ENVIRONMENT, cluster.course.doubt))
+        cluster.course.environment_gap = (
+            "the run was ended early, because the machine was too slow to keep time; lower --jobs"
+        )
+        cluster.course.gaps.append(Gap(GapKind.ENVIRONMENT, cluster.course.environment_gap))
     return transcript
 
 

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from fencepost.harness.application.processes.instances import start_program
 from fencepost.harness.virtual.guest.channel import FORK, REAP, VARIABLE, Channel
-from fencepost.harness.virtual.guest.obstacles import LOST_PATH, Obstacle
+from fencepost.harness.virtual.guest.unsupported import LOST_PATH, Unsupported
 from fencepost.histories.errors import InputError
 
 #: A process may work for this long without waiting, in real time.
@@ -74,17 +74,17 @@ class Child(NamedTuple):
 Launch = Callable[[Mapping[str, str], Descriptors], Child]
 
 
-def why_not_python(words: Sequence[str]) -> Obstacle | None:
+def why_not_python(words: Sequence[str]) -> Unsupported | None:
     """Return why `guest` cannot get into this command, if that is known before it runs."""
     name = os.path.basename(words[0])
     if _PYTHON.fullmatch(name):
         options = words[1 : next((place for place, word in enumerate(words) if place and word[:1] != "-"), len(words))]
         option = next(filter(_ISOLATING.fullmatch, options), None)
-        return None if option is None else Obstacle(f"Python with the option {option}", "leave it out")
+        return None if option is None else Unsupported(f"Python with the option {option}", "leave it out")
     if name in _WRAPPERS:
         return LOST_PATH if any(map(_REPLACES_PATH.search, words)) else None
     is_program = shutil.which(words[0]) is not None and _first_line(words[0])[:2] != "#!"
-    return Obstacle(f"a program that is not Python ({name})") if is_program else None
+    return Unsupported(f"a program that is not Python ({name})") if is_program else None
 
 
 def boot_variables(task: Mapping[str, object], environment: Mapping[str, str] = os.environ) -> dict[str, str]:

@@ -11,9 +11,9 @@ import time
 from collections.abc import Callable, Mapping
 
 from fencepost.harness.virtual import launch
-from fencepost.harness.virtual.guest import channel, frames, obstacles
+from fencepost.harness.virtual.guest import channel, frames, unsupported
 from fencepost.harness.virtual.guest.channel import Channel, Message
-from fencepost.harness.virtual.guest.obstacles import Obstacle
+from fencepost.harness.virtual.guest.unsupported import Unsupported
 from fencepost.harness.virtual.launch import Descriptors, Launch
 
 _READ_BYTES = 1 << 16
@@ -129,7 +129,7 @@ class Process:
         else:
             self._poll.unregister(descriptor)
 
-    def _stop_endless_step(self) -> Obstacle:
+    def _stop_endless_step(self) -> Unsupported:
         self._signal(signal.SIGSYS)
         deadline = time.monotonic() + _LAST_WORDS_S
         with contextlib.suppress(EOFError):
@@ -137,20 +137,20 @@ class Process:
                 pass
         self.kill()
         if not self._has_joined:
-            return obstacles.OUTSIDE.with_detail(f"it was stopped after {self._limit_s} s")
+            return unsupported.OUTSIDE.with_detail(f"it was stopped after {self._limit_s} s")
         where = frames.place(self._frames())
-        return obstacles.BUSY_CODE.at(where).with_detail(f"the limit is {self._limit_s} s of real time in a row")
+        return unsupported.BUSY_CODE.at(where).with_detail(f"the limit is {self._limit_s} s of real time in a row")
 
-    def _explain_end(self) -> Obstacle | None:
+    def _explain_end(self) -> Unsupported | None:
         """The kernel closes the channel after it has noted the exit code, so `kill` does not change that."""
         self.kill()
         if channel.SECOND_PROCESS in self._last_words:
-            return obstacles.SECOND_PYTHON
+            return unsupported.SECOND_PYTHON
         if stack := self._frames():
             package = _PACKAGE.search(stack[0][0])
             by = f"native code of {package[1]}" if package else "native code"
-            return obstacles.OTHER_SERVICE.with_detail(f"by {by}").at(frames.place(stack))
-        return None if self._has_joined else obstacles.OUTSIDE.with_detail(f"it ended with code {self.returncode}")
+            return unsupported.OTHER_SERVICE.with_detail(f"by {by}").at(frames.place(stack))
+        return None if self._has_joined else unsupported.OUTSIDE.with_detail(f"it ended with code {self.returncode}")
 
     def _frames(self) -> list[tuple[str, int]]:
         return [(name, int(line)) for name, line in _FRAME.findall(self._last_words.decode(errors="replace"))]

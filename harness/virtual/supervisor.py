@@ -20,7 +20,7 @@ from fencepost.harness.application.processes.output_tail import (
 from fencepost.harness.application.processes.stack_dumps import PROBE
 from fencepost.harness.runs.output_lines import MOST_LINES, Line
 from fencepost.harness.virtual.guest import channel
-from fencepost.harness.virtual.guest.obstacles import Obstacle
+from fencepost.harness.virtual.guest.unsupported import Unsupported
 from fencepost.harness.virtual.launch import Invocation, Launch, why_not_python
 from fencepost.harness.virtual.process import Process
 from fencepost.harness.virtual.server import Guest, VirtualServer
@@ -191,7 +191,7 @@ class VirtualSupervisor(Supervisor):
     def _on_message(self, instance: int, start: int, message: channel.Message) -> None:
         match message:
             case (channel.UNSUPPORTED, what, instead):
-                self._refuse(Obstacle(what, instead))
+                self._refuse(Unsupported(what, instead))
             case (channel.SHARED_FILE, path):
                 self._observed.shared_files.append(path)
             case (channel.RESULT, result):
@@ -207,7 +207,7 @@ class VirtualSupervisor(Supervisor):
             case (channel.QUIT,):
                 raise LeftDebugger
 
-    def _refuse(self, what: Obstacle) -> None:
+    def _refuse(self, what: Unsupported) -> None:
         """This ends the run, whatever `--restarts` allows, and also if a fault has asked the process to end."""
         if self._observed.unsupported is None:
             self._observed.unsupported = what.message

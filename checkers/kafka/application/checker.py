@@ -130,8 +130,8 @@ class Application(Guarantees):
         if facts.was_stopped and has_work_left:
             why = "the application was stopped before it had caught up; use --until-caught-up"
             self.gap(f"the {failed}, but {why}", GapKind.UNFINISHED)
-        elif facts.doubt:
-            self.gap(f"the {failed}, but {facts.doubt}", GapKind.ENVIRONMENT)
+        elif facts.environment_gap:
+            self.gap(f"the {failed}, but {facts.environment_gap}", GapKind.ENVIRONMENT)
         else:
             self.report(
                 rules.VERIFIED, "An assertion of the test failed" if facts.is_assertion else f"The {failed}", end
@@ -228,8 +228,8 @@ class Application(Guarantees):
 
     def _report_progress(self, progress: Progress, end: Event) -> None:
         for rule, damage in progress.stalls:
-            if self._facts.doubt:
-                self.gap(f"the application made no progress, but {self._facts.doubt}", GapKind.ENVIRONMENT)
+            if self._facts.environment_gap:
+                self.gap(f"the application made no progress, but {self._facts.environment_gap}", GapKind.ENVIRONMENT)
             else:
                 self.found(rule, damage._replace(event=end))
         for gap in progress.gaps:

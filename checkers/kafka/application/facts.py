@@ -31,7 +31,8 @@ class Facts:
     verified: the exit code of `--verify`.
     has_verify: `--verify` was given, so `verified` must be known.
     is_assertion: `verified` stands for an assertion of a test.
-    doubt: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
+    environment_gap: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
+        The header stores it as `doubt`.
     committing: the groups that commit offsets in a run without faults.
     fed: the topics of `--feed`.
     services: the name of each instance's service, if they have names.
@@ -59,14 +60,15 @@ class Facts:
     has_verify: bool = False
     verified: int | None = None
     is_assertion: bool = False
-    doubt: str | None = None
+    environment_gap: str | None = None
     committing: Sequence[str] = ()
     fed: Sequence[str] = ()
     services: Sequence[str] = ()
 
     @classmethod
     def of(cls, header: Header) -> Self:
-        given = header.application or {}
+        stored = header.application or {}
+        given = {**stored, "environment_gap": stored.get("doubt")}
         return cls(**{item.name: given[item.name] for item in fields(cls) if given.get(item.name) is not None})
 
     @property

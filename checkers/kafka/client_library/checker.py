@@ -146,8 +146,8 @@ class ClientLibrary(BaseChecker):
             if self._applies(rule):
                 same = (one for own, one in self._mistakes if own is rule and {*one.others} <= {*damage.others})
                 mistake = next((one.blame.statement for one in same), None)
-                doubt = None if reports.wire.faults else "No fault was injected, so check the driver too"
-                message = ". ".join(filter(None, (damage.what, mistake, doubt)))
+                hint = None if reports.wire.faults else "No fault was injected, so check the driver too"
+                message = ". ".join(filter(None, (damage.what, mistake, hint)))
                 self.report(rule, message, damage.event, damage.others, key=damage.key)
         if not any(one.crash for one in reports.of_role(role)):
             self._check_progress(role)
@@ -189,18 +189,18 @@ class ClientLibrary(BaseChecker):
             f"The {standing.role} did not go on {_when(period)}: {stall.what} in "
             f"{rough_duration(period.end_us - stall.since_us)}"
         )
-        if wire.facts.doubt:
-            doubt: str | None = wire.facts.doubt
+        if wire.facts.environment_gap:
+            gap: str | None = wire.facts.environment_gap
         elif not self._applies(rule) or not wire.faults:
-            doubt = "no fault was injected, so check the driver first"
+            gap = "no fault was injected, so check the driver first"
         else:
-            doubt = standing.why_not_the_library(stall)
+            gap = standing.why_not_the_library(stall)
         errors = [one.last_error for one in standing.instances if stall.instance in (None, one) and one.last_error]
         error = max(errors, default=None)
         said = "" if error is None else f". Its last error, at {seconds(error.time_us)}: {error.message}"
-        if doubt is not None:
-            kind = GapKind.ENVIRONMENT if wire.facts.doubt else GapKind.UNFINISHED
-            self.gap(f"{what[0].lower()}{what[1:]}, but {doubt}{said}", kind)
+        if gap is not None:
+            kind = GapKind.ENVIRONMENT if wire.facts.environment_gap else GapKind.UNFINISHED
+            self.gap(f"{what[0].lower()}{what[1:]}, but {gap}{said}", kind)
             return
         served = f". Every partition had a leader and enough replicas from {seconds(period.start_us)} on"
         others = [one.index for one in (period.outage, error) if one is not None]

@@ -48,7 +48,7 @@ class Wait(NamedTuple):
 
     event: the one that shows what is due.
     instance: None for all of the role.
-    doubt: why another role may be the cause.
+    gap: why another role may be the cause.
     """
 
     since_us: int
@@ -56,7 +56,7 @@ class Wait(NamedTuple):
     event: Event
     instance: Instance | None = None
     key: str | None = None
-    doubt: str | None = None
+    gap: str | None = None
 
 
 def periods(reports: Reports, serving: Sequence[tuple[int, bool]], now_us: int) -> list[Period]:
@@ -113,7 +113,7 @@ class Standing:
                 return "the driver did not print `alive` each second, so it or the machine may have stood still"
             if not any(self._is_open(call) or call.begin.time_us > end_us - _IDLE_US for call in instance.calls):
                 return "the driver had stopped calling its library"
-        return wait.doubt
+        return wait.gap
 
     def _is_open(self, call: Call) -> bool:
         return call.begin.time_us <= self.period.end_us and (call.end is None or call.end.time_us > self.period.end_us)
@@ -179,7 +179,7 @@ class Standing:
             return None
         fetches_us = (read.answer.time_us for read in self._reports.partition(key).reads if goal.offset in read.offsets)
         if (fetched_us := next(fetches_us, None)) is None or fetched_us > self.period.end_us:
-            return wait._replace(doubt="it did not fetch them, and an open transaction may have held them back")
+            return wait._replace(gap="it did not fetch them, and an open transaction may have held them back")
         return wait._replace(since_us=max(wait.since_us, fetched_us))
 
     def _first_write(self, key: str) -> Send | None:

@@ -443,7 +443,7 @@ class LiveCluster:
             with self.server.locked() as execution:
                 course.ended_us = execution.cluster.now_us
             course.was_stopped = not all(supervisor.has_ended for supervisor in supervisors)
-            course.doubt = load.why_processes_were_late(supervisors) or course.doubt
+            course.environment_gap = load.why_processes_were_late(supervisors) or course.environment_gap
         with contextlib.ExitStack() as closing:
             for supervisor in supervisors:
                 supervisor.stuck = course.stuck
@@ -465,7 +465,7 @@ class LiveCluster:
         course.restarts += supervisor.restarts
 
     def _note_requests(self, course: Course, execution: WireExecution) -> None:
-        course.doubt = course.doubt or recovery.why_unavailable(execution)
+        course.environment_gap = course.environment_gap or recovery.why_unavailable(execution)
         course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
 
     def _wire_gaps(self, course: Course) -> list[Gap]:
@@ -478,7 +478,7 @@ class LiveCluster:
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
         if (why := load.why_cluster_was_late(execution, course, self.server.lag)) is not None:
-            course.doubt = why
+            course.environment_gap = why
             gaps.append(Gap(GapKind.LATE_CLUSTER, why))
         return gaps
 

@@ -80,7 +80,7 @@ class Course:
     #: The reasons for closed connections that a gap gives, so that no note needs to.
     quoted_refusals: list[str] = field(default_factory=list)
     #: Why a lack of progress or a failed `--verify` need not be the application's fault, or None.
-    doubt: str | None = None
+    environment_gap: str | None = None
 
     #: Further files of the stored run, which hold the application's text: name -> what writes it.
     files: dict[str, Callable[[Path], None]] = field(default_factory=dict)
@@ -146,7 +146,7 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         "ended_us": course.ended_us or ended_us,
         "was_stopped": course.was_stopped,
         "has_failed": bool(course.failures),
-        "doubt": course.doubt,
+        "doubt": course.environment_gap,
         "verified": None if course.verification is None else course.verification.code,
         "is_assertion": (course.verification is not None and course.verification.is_assertion) or None,
     }

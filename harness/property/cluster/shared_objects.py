@@ -62,8 +62,8 @@ class SharedObjects:
             context.after_test.extend(steps)
         if outcome.problems and error_type is None:
             raise AssertionError("\n".join(f"virtual_cluster.run: {one}" for one in dict.fromkeys(outcome.problems)))
-        for doubt in dict.fromkeys(outcome.doubts):
-            warnings.warn(f"virtual_cluster.run: {doubt}", FencepostWarning, stacklevel=3)
+        for warning in dict.fromkeys(outcome.warnings):
+            warnings.warn(f"virtual_cluster.run: {warning}", FencepostWarning, stacklevel=3)
 
 
 def _fixtures() -> dict[str, Any]:

@@ -21,7 +21,7 @@ HELLO = "hello"
 WAIT = "wait"
 #: (connection, broker id)
 CONNECT = "connect"
-#: (the fields of an `Obstacle`). The process ends.
+#: (the fields of an `Unsupported`). The process ends.
 UNSUPPORTED = "unsupported"
 #: (): it replaces itself with another program. Unless that fails, the next message must be HELLO.
 EXEC = "exec"

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from . import channel, obstacles
+from . import channel, unsupported
 from .patching import redirect, set_attribute
 from .scheduler import scheduler
 
@@ -26,11 +26,11 @@ def broker_at(host: object) -> int | None:
     return None if found is None else int(found[1] or found[2])
 
 
-def other_service(host: object, port: object = None) -> obstacles.Obstacle:
+def other_service(host: object, port: object = None) -> unsupported.Unsupported:
     """Describe a connection that is not to the simulated cluster."""
     address = (host.decode() if isinstance(host, bytes) else str(host)) + (f":{port}" if port else "")
     hint = "; if that is Kafka, use KAFKA_BOOTSTRAP_SERVERS" if str(port).endswith("9092") else ""
-    return obstacles.OTHER_SERVICE.with_detail(address + hint)
+    return unsupported.OTHER_SERVICE.with_detail(address + hint)
 
 
 class Socket:

@@ -10,15 +10,15 @@ import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from . import channel, frames, listeners, obstacles
+from . import channel, frames, listeners, unsupported
 from .connections import broker_at, other_service
 from .patching import original, redirect, set_attribute
 from .scheduler import scheduler
 
 #: By package, what it means if that blocks on a socket or waits for several.
 _LIBRARIES = {
-    "kafka": obstacles.THREADED_CLIENT.with_detail("kafka-python"),
-    **{name: obstacles.OTHER_LOOP.with_detail(name) for name in ("trio", "gevent", "eventlet", "twisted", "curio")},
+    "kafka": unsupported.THREADED_CLIENT.with_detail("kafka-python"),
+    **{name: unsupported.OTHER_LOOP.with_detail(name) for name in ("trio", "gevent", "eventlet", "twisted", "curio")},
 }
 #: These modules of Python run a program to learn about the machine.
 _ASK_THE_SYSTEM = ("ctypes.util", "platform", "uuid")
@@ -37,7 +37,7 @@ def install(can_simulate_sqlite: bool) -> None:
     listeners.install(_on_wait)
     _watch_waiting()
     for timer in (signal.alarm, signal.setitimer):
-        redirect(timer, lambda *_: _refuse(obstacles.SIGNAL_TIMER))
+        redirect(timer, lambda *_: _refuse(unsupported.SIGNAL_TIMER))
 
 
 def refuse_open_connections() -> None:
@@ -56,7 +56,7 @@ def refuse_open_connections() -> None:
             set_attribute(kind, method, watched(getattr(kind, method)))
 
 
-def _refuse(what: obstacles.Obstacle) -> NoReturn:
+def _refuse(what: unsupported.Unsupported) -> NoReturn:
     packages = [module.partition(".")[0] for module in frames.calling_modules()]
     scheduler.refuse(next((_LIBRARIES[package] for package in packages if package in _LIBRARIES), what))
 
@@ -67,24 +67,24 @@ def _asks_the_system() -> bool:
 
 def _on_connect(_: socket.socket, address: Any) -> None:
     host, port = address[:2] if isinstance(address, tuple) else (address, None)
-    _refuse(other_service(host, port) if broker_at(host) is None else obstacles.SOCKET_CLIENT)
+    _refuse(other_service(host, port) if broker_at(host) is None else unsupported.SOCKET_CLIENT)
 
 
 def _on_process(*_: object) -> None:
     if not _asks_the_system():
-        _refuse(obstacles.CHILD_PROCESS)
+        _refuse(unsupported.CHILD_PROCESS)
 
 
 def _on_wait() -> None:
     if not _asks_the_system():
-        _refuse(obstacles.SELECT)
+        _refuse(unsupported.SELECT)
 
 
 def _watch_waiting() -> None:
     """Python's `selectors` tries each of these functions when it is imported, which has happened by now."""
 
     def watched(real: Callable[..., Any]) -> Callable[..., Any]:
-        return lambda *given: real(*given) if _asks_the_system() else _refuse(obstacles.SELECT)
+        return lambda *given: real(*given) if _asks_the_system() else _refuse(unsupported.SELECT)
 
     set_attribute(selectors.PollSelector, "_selector_cls", staticmethod(original(select.poll)))
     redirect(select.poll, watched(original(select.poll)))
@@ -107,7 +107,7 @@ def _on_open(path: Any, _: object, flags: int) -> None:
 def _on_database(path: Any, can_simulate: bool) -> None:
     name = os.fsdecode(path)
     if not can_simulate and os.environ.get("FENCEPOST_INSTANCE", "0") != "0":
-        scheduler.refuse(obstacles.HIDDEN_SQLITE)
+        scheduler.refuse(unsupported.HIDDEN_SQLITE)
     if name and ":memory:" not in name and "mode=memory" not in name:
         _note_file(name.removeprefix("file:").partition("?")[0] if name.startswith("file:") else name)
 

@@ -8,7 +8,7 @@ from functools import partial
 from types import ModuleType
 from typing import Any
 
-from . import obstacles
+from . import unsupported
 from .loop import VirtualLoop
 from .patching import rebind, set_attribute
 from .scheduler import scheduler
@@ -27,7 +27,7 @@ def _hash_brokers_by_address(module: ModuleType) -> None:
 
 def _refuse_clients(module: ModuleType) -> None:
     """Only a client starts threads. Libraries import the package in case they need it."""
-    refuse = scheduler.refusing(obstacles.THREADED_CLIENT.with_detail("confluent-kafka"))
+    refuse = scheduler.refusing(unsupported.THREADED_CLIENT.with_detail("confluent-kafka"))
     for client in ("Producer", "Consumer", "_AdminClientImpl"):
         if hasattr(module, client):
             for method in ("__new__", "__init__"):
@@ -42,7 +42,7 @@ _CHANGES: dict[str, Callable[[ModuleType], None]] = {
     "uvloop": lambda module: rebind({module.Loop: VirtualLoop}),
     # It starts processes without an audit event.
     "multiprocessing.util": lambda module: set_attribute(
-        module, "spawnv_passfds", scheduler.refusing(obstacles.CHILD_PROCESS)
+        module, "spawnv_passfds", scheduler.refusing(unsupported.CHILD_PROCESS)
     ),
 }
 

@@ -11,7 +11,7 @@ import gc
 import signal
 from typing import Any
 
-from . import frames, obstacles
+from . import frames, unsupported
 from .connections import Connection, Server, broker_at, other_service
 from .patching import rebind, set_attribute
 from .scheduler import Runner, scheduler
@@ -33,14 +33,14 @@ _HANDSHAKE_S, _SLOWEST_REFUSAL_S = 0.0001, 0.05
 _COLLECTIONS = ((2, 16_384), (1, 1_024), (0, 64))
 #: What the other ways to do input and output are used for.
 _UNSUPPORTED = {
-    obstacles.WATCHED_FILE: (
+    unsupported.WATCHED_FILE: (
         *("add_reader", "add_writer", "connect_read_pipe", "connect_write_pipe", "connect_accepted_socket"),
         *("sock_accept", "sock_recv", "sock_recv_into", "sock_recvfrom", "sock_sendall", "sock_sendto"),
     ),
-    obstacles.OTHER_SERVICE.with_detail("by UDP"): ("create_datagram_endpoint",),
-    obstacles.OTHER_SERVICE.with_detail("by a Unix socket"): ("create_unix_connection",),
-    obstacles.CHILD_PROCESS: ("subprocess_exec", "subprocess_shell"),
-    obstacles.TLS: ("start_tls",),
+    unsupported.OTHER_SERVICE.with_detail("by UDP"): ("create_datagram_endpoint",),
+    unsupported.OTHER_SERVICE.with_detail("by a Unix socket"): ("create_unix_connection",),
+    unsupported.CHILD_PROCESS: ("subprocess_exec", "subprocess_shell"),
+    unsupported.TLS: ("start_tls",),
 }
 
 
@@ -95,7 +95,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
                 for frame in task.get_stack()
             ]
             limit = f"the limit is {MOST_BUSY_TURNS:,} turns in a row"
-            scheduler.refuse(obstacles.BUSY_LOOP.at(frames.place(stack)).with_detail(limit), has_place=True)
+            scheduler.refuse(unsupported.BUSY_LOOP.at(frames.place(stack)).with_detail(limit), has_place=True)
         if self._busy_turns % _TURNS_PER_STEP == 0:
             turn_us = _TURN_US if self._busy_turns < _QUICK_TURNS else _SLOW_TURN_US
             scheduler.block(scheduler.now_us + _TURNS_PER_STEP * turn_us, is_idle=False)
@@ -122,7 +122,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         if (broker := broker_at(host)) is None:
             scheduler.refuse(other_service(host or "a socket of its own", port))
         if options.get("ssl"):
-            scheduler.refuse(obstacles.TLS)
+            scheduler.refuse(unsupported.TLS)
         connection = Connection(self, broker, self._on_input)
         try:
             is_accepted = await connection.accepted
@@ -180,7 +180,7 @@ def install() -> None:
 
     def set_running(loop: asyncio.AbstractEventLoop | None) -> None:
         if loop is not None and not isinstance(loop, VirtualLoop):
-            scheduler.refuse(obstacles.OTHER_LOOP.with_detail(type(loop).__module__.partition(".")[0]))
+            scheduler.refuse(unsupported.OTHER_LOOP.with_detail(type(loop).__module__.partition(".")[0]))
         real_set_running(loop)
 
     rebind({real_loop: VirtualLoop, real_set_running: set_running})

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
 from . import channel, frames
-from .obstacles import NATIVE_THREAD, Obstacle
+from .unsupported import NATIVE_THREAD, Unsupported
 
 #: A thread that reads the clock this often without waiting is waiting for the clock.
 _READS_PER_STEP = 1_000
@@ -83,13 +83,13 @@ class Scheduler:
             except OSError:
                 os._exit(1)
 
-    def refuse(self, what: Obstacle, has_place: bool = False) -> NoReturn:
+    def refuse(self, what: Unsupported, has_place: bool = False) -> NoReturn:
         """End the process, because it does what cannot be simulated. An exception could be caught and ignored."""
         stack = [(frame.f_code.co_filename, frame.f_lineno) for frame in frames.callers()]
         self.tell(channel.UNSUPPORTED, *(what if has_place else what.at(frames.place(stack))))
         os._exit(1)
 
-    def refusing(self, what: Obstacle) -> Callable[..., NoReturn]:
+    def refusing(self, what: Unsupported) -> Callable[..., NoReturn]:
         """Return a function that refuses this, whatever its arguments are."""
         return lambda *_, **__: self.refuse(what)
 

@@ -37,13 +37,13 @@ class Outcome:
     """What is left to do when the changes have been applied.
 
     problems: why the test would not see what has happened.
-    doubts: why it might not.
+    warnings: why it might not.
     undo_before_run: each resets an object that another run could not use as it is.
     undo_after_test: each resets a change of the application's state.
     """
 
     problems: list[str] = field(default_factory=list)
-    doubts: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
     undo_before_run: list[_Step] = field(default_factory=list)
     undo_after_test: list[_Step] = field(default_factory=list)
 
@@ -71,7 +71,7 @@ def bring_back(objects: Inventory, pickles: Mapping[tuple[int, int], bytes]) -> 
     _guard_imports({name for report in reports for name in report.modules}, outcome)
     for known in (objects.known[key] for report in reports for key in report.unobserved):
         if known.library is None:
-            outcome.doubts.append(
+            outcome.warnings.append(
                 f"{known.name} is a native {type(known.value).__name__}, so the test will not see "
                 "if the coroutine has changed it; make it in the coroutine"
             )
@@ -95,7 +95,7 @@ def _apply_all(objects: Inventory, reports: Sequence[Report], stale: dict[Known,
             stale[known] = _SEVERAL
             continue
         if part is parts.MEMBERS and not (known.is_of_application or known.library) and _overlap(assigned):
-            outcome.doubts.append(
+            outcome.warnings.append(
                 f"several instances or restarts added the same member to {known.name}, each in its own copy, so none "
                 "saw that it was there; append to a list and look for duplicates after the run"
             )
@@ -188,7 +188,7 @@ def _only_imported(module: str) -> str:
 
 def _guard_imports(modules: set[str], outcome: Outcome) -> None:
     """To unpickle an object may have imported its module already."""
-    outcome.doubts += map(_only_imported, sorted(modules & sys.modules.keys()))
+    outcome.warnings += map(_only_imported, sorted(modules & sys.modules.keys()))
     if modules:
         sys.meta_path.insert(0, guard := _ImportGuard(modules))
         outcome.undo_before_run.append(partial(sys.meta_path.remove, guard))
