@@ -9,8 +9,8 @@ from fencepost.harness.advice.changes import BROKERS, FACTORS, Change, changed
 from fencepost.harness.advice.deployment import Deployment
 from fencepost.harness.advice.improvements import Improvement, Search
 from fencepost.harness.advice.layout import layout_of
-from fencepost.harness.advice.obstacles import Circumstances, Obstacle, obstacles, with_obstacles
 from fencepost.harness.advice.outcome import DataLoss
+from fencepost.harness.advice.problems import Circumstances, Problem, problems, with_problems
 from fencepost.harness.advice.random_runs import check_run
 from fencepost.harness.advice.releases import Release
 from fencepost.harness.advice.reliance import with_facts
@@ -65,14 +65,14 @@ class Assessment:
     """The result for one group of topics.
 
     settings_for: row -> the result of `Search.settings_for`.
-    improvements: for the subject with all its replicas in sync, and with those that its obstacles ask for.
+    improvements: for the subject with all its replicas in sync, and with those that its problems ask for.
     """
 
     subject: Subject
     table: Table
     improvements: list[Improvement] = field(default_factory=list)
     settings_for: dict[str, tuple[tuple[Change, ...] | None, int]] = field(default_factory=dict)
-    obstacles: list[Obstacle] = field(default_factory=list)
+    problems: list[Problem] = field(default_factory=list)
 
     def mildest(self, loss: DataLoss = DataLoss.COPY_LEFT) -> str | None:
         """Return the first row whose loss is at least as bad as `loss`."""
@@ -166,13 +166,13 @@ def advise(
         ]
         unexplained = [name for name, row in ROWS.items() if row.threat and plan.explains_threats]
         for group, listed in zip(groups, cases, strict=True):
-            group.obstacles = obstacles(group.subject, known, group.table)
+            group.problems = problems(group.subject, known, group.table)
             search = Search(simulator, group.subject, release, listed, group.table)
             of_machines = simulator.table(group.subject, _machine_cases(group, known.deployment), "simulating failures")
-            group.table = with_obstacles(with_facts(group.table, known.deployment, of_machines), group.obstacles)
-            if any(one.voids and not one.changes for one in group.obstacles):
+            group.table = with_problems(with_facts(group.table, known.deployment, of_machines), group.problems)
+            if any(one.voids and not one.changes for one in group.problems):
                 continue
-            start = _without_obstacles(group)
+            start = _without_problems(group)
             group.improvements = (
                 search if start is group.subject else _search(simulator, start, release)
             ).improvements()
@@ -201,9 +201,9 @@ def _strict(subject: Subject) -> Subject:
     )
 
 
-def _without_obstacles(group: Assessment) -> Subject:
-    """The subject on which improvements are tried: in sync, and with the replicas that its obstacles ask for."""
-    changes = [change for one in group.obstacles for change in one.changes if change.name in (BROKERS, *FACTORS)]
+def _without_problems(group: Assessment) -> Subject:
+    """The subject on which improvements are tried: in sync, and with the replicas that its problems ask for."""
+    changes = [change for one in group.problems for change in one.changes if change.name in (BROKERS, *FACTORS)]
     return changed(group.subject.repaired or group.subject, changes)
 
 

@@ -109,7 +109,7 @@ def _group(group: Assessment, times: int) -> dict[str, Any]:
         "topic_config": subject.spec.topic_config,
         "replicas_in_one_rack": len(subject.racks) or None,
         "mildest_loss": group.mildest(),
-        "obstacles": [one.sentence for one in group.obstacles],
+        "obstacles": [one.sentence for one in group.problems],
         "fewest_copies": group.fewest_copies,
         "rows": rows_data(group.table, times),
         "improvements": [_improvement(improvement, times) for improvement in group.improvements],

@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 from fencepost.harness.advice.deployment import Deployment
-from fencepost.harness.advice.obstacles import some
+from fencepost.harness.advice.problems import some
 from fencepost.harness.advice.reliance import SIMULATED_IF_FALSE
 from fencepost.harness.advice.sentence import Sentence
 from fencepost.harness.cluster_files.facts import Fact, FactName

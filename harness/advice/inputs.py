@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from fencepost.harness.advice.deployment import Deployment
-from fencepost.harness.advice.obstacles import Circumstances
+from fencepost.harness.advice.problems import Circumstances
 from fencepost.harness.advice.releases import Release
 from fencepost.harness.advice.subjects import NEW_TOPIC, Subject, subjects, transaction_log
 from fencepost.harness.cluster_files.description import Description, values_of

@@ -1,11 +1,11 @@
-"""The changes that the answer proposes: those that remove an obstacle, then those that prevent a loss."""
+"""The changes that the answer proposes: those that remove a problem, then those that prevent a loss."""
 
 from dataclasses import dataclass
 
 from fencepost.harness.advice.assessment import Advice
 from fencepost.harness.advice.changes import FLUSH, Change
 from fencepost.harness.advice.improvements import Improvement
-from fencepost.harness.advice.obstacles import some
+from fencepost.harness.advice.problems import some
 from fencepost.harness.advice.rows import MAINTENANCE, ONE_FAILURE
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.words import change_words, gains, when
@@ -43,10 +43,7 @@ def proposals_of(advice: Advice) -> list[Proposal]:
     """All proposals, in the order in which to make them. Groups of topics can repeat each other's."""
     subjects = [(group, group.subject.repaired or group.subject) for group in advice.groups]
     found = [
-        Proposal(one.changes, subject, one.text)
-        for group, subject in subjects
-        for one in group.obstacles
-        if one.changes
+        Proposal(one.changes, subject, one.text) for group, subject in subjects for one in group.problems if one.changes
     ]
     if not advice.interrupted:
         for group, subject in subjects:

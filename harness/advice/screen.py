@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessment import Advice
 from fencepost.harness.advice.fact_words import assumed_line
-from fencepost.harness.advice.obstacles import some
 from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US
+from fencepost.harness.advice.problems import some
 from fencepost.harness.advice.summary import Summary
 from fencepost.harness.advice.table import RowResult
 from fencepost.harness.advice.words import GATE_WORDS, downtime_words

@@ -67,7 +67,7 @@ def summary_of(advice: Advice, without_effect: Sequence[str], remedies: Remedies
 
     without_effect: remarks on settings that have no effect.
     """
-    found = [one for group in advice.groups for one in group.obstacles if not one.changes]
+    found = [one for group in advice.groups for one in group.problems if not one.changes]
     texts = (*without_effect, *(one.text for one in sorted(found, key=lambda one: one.headline is None)))
     first = [*fault_lines(advice.deployment), *(Sentence(text, text) for text in texts)]
     questions = question_lines(advice.deployment)
@@ -100,7 +100,7 @@ def _risk(advice: Advice) -> str:
     table = advice.table
     losing = {name for name, row in table.items() if row.loss}
     levels = (
-        (BROKEN, any(one.headline for group in advice.groups for one in group.obstacles)),
+        (BROKEN, any(one.headline for group in advice.groups for one in group.problems)),
         (BROKEN, advice.deployment.is_false(FactName.ENSEMBLE)),
         (ONE, losing & ONE_FAILURE),
         (LAGGING, any(group.fewest_copies in (0, 1) and group.mildest() for group in advice.groups)),
@@ -139,7 +139,7 @@ def _problem(advice: Advice, risk: str) -> str | None:
     if advice.deployment.is_false(FactName.ENSEMBLE):
         return WORDING[FactName.ENSEMBLE].problem
     if risk == BROKEN:
-        return next(one.headline for group in advice.groups for one in group.obstacles if one.headline)
+        return next(one.headline for group in advice.groups for one in group.problems if one.headline)
     if risk in (ONE, LAGGING, DURING_MAINTENANCE, EXPIRING):
         return _WORDS[risk]
     if wrong := faults(advice.deployment):

@@ -14,7 +14,7 @@ class RowResult:
     """The runs of one row. Each property is the worst of all runs; None if no run measured it."""
 
     outcomes: tuple[FailureOutcome, ...]
-    #: Why the row cannot pass whatever its runs show: a fact that it lacks, or an obstacle.
+    #: Why the row cannot pass whatever its runs show: a fact that it lacks, or a problem.
     caveats: tuple[str, ...] = ()
 
     def with_caveat(self, caveat: str) -> "RowResult":

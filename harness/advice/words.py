@@ -11,8 +11,8 @@ from fencepost.harness.advice.fact_words import WORDING, assumed_line, faults
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.improvements import COPY_LEFT, OFFSETS_KEPT, RECORDS_KEPT, Improvement
 from fencepost.harness.advice.layout import has_quorum_racks
-from fencepost.harness.advice.obstacles import some
 from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
+from fencepost.harness.advice.problems import some
 from fencepost.harness.advice.rows import RANDOM, ROWS
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import RowResult, Table, verdict_of

@@ -17,10 +17,10 @@ from hypothesis import currently_in_test_context, event, reject, settings
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.decision import UNKNOWN, VALID
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series
 from fencepost.harness.property.context import Desirable, Examples, FencepostWarning, context
 from fencepost.harness.property.session import SessionSummary
-from fencepost.harness.terminal.notes import shared_notes
 from fencepost.histories.escaping import printable
 
 #: If all examples that a test allows have tested nothing, Hypothesis is asked for up to this many more.

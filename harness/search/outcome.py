@@ -6,18 +6,23 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.notes import note_from_data, note_to_data
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.measurement import Outage
 from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.text.details import Detail, DetailKind
 
 if TYPE_CHECKING:
     from fencepost.harness.runs.run import RunResult
     from fencepost.harness.simulation.spec import RunSpec
 
+#: The kind of a gap, and that of the claim which it leaves open.
+ReasonKind = tuple[GapKind, ClaimKind | None]
+
 
 @dataclass(slots=True)
 class SeedOutcome:
-    """It is pickled and sent from the worker to the parent.
+    """The result of one seed, as a worker sends it to the parent.
 
     gaps: why the verdict cannot be `valid`.
     claims: what the run was to show, and how far it has.
@@ -51,7 +56,7 @@ class SeedOutcome:
     away: OutageStats = field(default_factory=OutageStats)
     result: "RunResult | None" = None
     notes: list[str] = field(default_factory=list)
-    details: list[str] = field(default_factory=list)
+    details: list[Detail] = field(default_factory=list)
     extra: dict[str, Any] = field(default_factory=dict)
     wall_seconds: float = 0.0
     claims: list[Claim] = field(default_factory=list)
@@ -67,12 +72,20 @@ class SeedOutcome:
         """The first of its gaps as a sentence, if it has any."""
         return self.gaps[0].message if self.gaps else None
 
+    @property
+    def reason_kind(self) -> ReasonKind | None:
+        """What `reason` shares with similar ones, so that they are shown once."""
+        if not self.gaps:
+            return None
+        first = self.gaps[0]
+        return first.kind, next((claim.kind for claim in self.claims if first in claim.gaps), None)
+
     def to_json(self) -> bytes:
         """Return `to_data` as one line."""
         return self.text or json.dumps(self.to_data(), separators=(",", ":")).encode()
 
     def to_data(self) -> dict[str, Any]:
-        """Return JSON data without `spec` and `result`: a line of a journal of format 2."""
+        """Return JSON data without `spec` and `result`: a line of a journal of format 3."""
         away = self.away
         lengths_us = {
             what: {fault: list(counts.items()) for fault, counts in by_fault.items()}
@@ -84,6 +97,7 @@ class SeedOutcome:
             **data,
             "spec": None,
             "result": None,
+            "notes": list(map(note_to_data, self.notes)),
             "gaps": [list(gap) for gap in self.gaps],
             "claims": [claim.to_json() for claim in self.claims],
             "coverage": _fields(self.coverage),
@@ -106,6 +120,8 @@ class SeedOutcome:
             "coverage": Coverage(**data["coverage"]),
             "away": away,
             "states": tuple(data["states"]),
+            "notes": list(map(note_from_data, data.get("notes", ()))),
+            "details": list(map(_detail, data.get("details", ()))),
             "gaps": [Gap(GapKind(kind), message) for kind, message in data["gaps"]],
             "claims": [Claim.from_json(claim) for claim in data["claims"]],
         }
@@ -122,6 +138,12 @@ def _from_format_1(data: dict[str, Any]) -> dict[str, Any]:
         "gaps": [] if data["trouble"] is None else [[GapKind.NOT_CHECKED, data["trouble"]]],
         "claims": [skipped.to_json()] if skipped.rules else [],
     }
+
+
+def _detail(data: str | list[str]) -> Detail:
+    """Read [kind, line], or "kind: line" of a journal of format 1 or 2."""
+    kind, line = data.split(": ", 1) if isinstance(data, str) else data
+    return Detail(DetailKind(kind), line)
 
 
 def _fields(record: Any) -> dict[str, Any]:

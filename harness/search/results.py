@@ -1,7 +1,6 @@
 """The parameters and the results of a campaign. Their size does not grow with the number of seeds."""
 
 import hashlib
-import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -11,13 +10,13 @@ from typing import Any, Protocol
 from fencepost.checkers.core.claims import Claim, ClaimKind, checks_by_rule
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series, is_by_chance
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.search.journal import Journal
-from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.terminal.notes import shared_notes
 from fencepost.harness.text.words import joined
 from fencepost.histories.plurals import count
 from fencepost.nemesis.generators.selection import named_kinds
@@ -116,7 +115,7 @@ class Campaign:
     workers: their number on a Dask cluster, else None.
     deaths: how many workers died.
     failing: rule -> the number of seeds that broke it first.
-    reasons: the same for `reason_class`.
+    reasons: the same for the kind of their first gap.
     series: the claims and verdicts of all seeds.
     expected_losses: reason -> their number.
     coverage, away: the sums over all seeds.
@@ -140,7 +139,7 @@ class Campaign:
         self.unwritten: list[str] = []
         self.common_notes: list[str] = []
         self.coverage, self.away = Coverage(), OutageStats()
-        self.failing, self.reasons, self.expected_losses = Counter[str](), Counter[str](), Counter[str]()
+        self.failing, self.reasons, self.expected_losses = Counter[str](), Counter[ReasonKind](), Counter[str]()
         self.series = Series(config.by_chance)
         self._unstored, self._kinds = Counter[str](), Counter[object]()
         self._hasher = hashlib.sha256()
@@ -160,11 +159,14 @@ class Campaign:
         self.cpu_seconds += outcome.cpu_seconds
         self.kernel_events += outcome.kernel_events
         self.virtual_us += outcome.virtual_us
-        rule, reason = outcome.first_rule, reason_class(outcome)
+        rule, reason = outcome.first_rule, outcome.reason_kind
         self.expected_losses.update(excuse["reason"] for excuse in outcome.excused)
-        for counts, name in ((self.failing, rule), (self.reasons, reason), (self._unstored, outcome.unstored)):
-            if name is not None:
-                counts[name] += 1
+        if rule is not None:
+            self.failing[rule] += 1
+        if reason is not None:
+            self.reasons[reason] += 1
+        if outcome.unstored is not None:
+            self._unstored[outcome.unstored] += 1
         kind = outcome.verdict, rule, reason, self.is_found(outcome)
         self._kinds[kind] += 1
         if self._kinds[kind] <= KEPT:
@@ -258,8 +260,3 @@ class Campaign:
     def found(self) -> list[SeedOutcome]:
         """Return the kept outcomes that `is_found` accepts."""
         return list(filter(self.is_found, self.outcomes.values()))
-
-
-def reason_class(outcome: SeedOutcome) -> str | None:
-    """Return the outcome's reason without its numbers, so that similar ones are shown once."""
-    return None if outcome.reason is None else re.sub(r"\d+", "#", outcome.reason)

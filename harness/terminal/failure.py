@@ -7,19 +7,20 @@ from typing import Any, NamedTuple
 from fencepost.harness.terminal.output import add_commands
 from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_details, add_explanation, add_message
+from fencepost.harness.text.details import Detail
 
 
 class Failure(NamedTuple):
     """A failing run, as a campaign's result tells it.
 
-    details: as for `add_details`.
+    details: the lines below it, if it is an application's.
     replay: its command, or None.
     add_rows: adds how the run was shrunk.
     faults: how many it was shrunk to, or None.
     """
 
     violation: Mapping[str, Any]
-    details: Sequence[str]
+    details: Sequence[Detail]
     replay: str | None
     run_directory: str | Path | None
     add_rows: Callable[[Screen], None] = lambda screen: None

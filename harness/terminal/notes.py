@@ -1,10 +1,10 @@
 """What a verdict leaves open. The terminal, JUnit reports and pytest's warnings all take their notes from here."""
 
-import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.stalls import Stalls
 from fencepost.checkers.kafka.run.gaps import BeyondPromises
@@ -31,16 +31,6 @@ def notes_of(data: Mapping[str, Any]) -> list[str]:
     return checker_notes(data["verdict"], ((each["checker"], each["notes"]) for each in data.get("checkers", ())))
 
 
-def shared_notes(first: Iterable[str], second: Iterable[str]) -> list[str]:
-    """Return the notes of one run that another has too, though perhaps with other numbers."""
-
-    def without_numbers(note: str) -> str:
-        return re.sub(r"(?<= )\d[\d.,]* \w+|^\d+ expected loss(es)?", "#", note)
-
-    others = set(map(without_numbers, second))
-    return [note for note in first if without_numbers(note) in others]
-
-
 def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:
     """Return one line for all reasons, or none: "3 expected losses: 2 last-replica-standing, 1 unclean-election"."""
     each = [f"{number:,} {reason}" if len(reasons) > 1 else reason for reason, number in reasons.items()]
@@ -49,4 +39,7 @@ def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:
 
 def expected_losses(reasons: Iterable[str]) -> list[str]:
     """Return a line for each reason, given once for each loss: "2 expected losses: last-replica-standing"."""
-    return [f"{count(number, 'expected loss')}: {reason}" for reason, number in Counter(reasons).items()]
+    return [
+        Note.of(NoteKind.EXPECTED_LOSS, reason, f"{count(number, 'expected loss')}: {reason}")
+        for reason, number in Counter(reasons).items()
+    ]

@@ -6,6 +6,7 @@ from typing import Any
 from fencepost.harness.analysis.sentences import plain_message
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.screen import Row, Screen
+from fencepost.harness.text.details import Detail, DetailKind
 from fencepost.harness.text.words import joined
 from fencepost.histories.durations import seconds
 
@@ -68,17 +69,16 @@ def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
             screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)
 
 
-def add_details(screen: Screen, details: Iterable[str]) -> None:
-    """Add the details of an application's failure. Each is "label: line"; most labels have a program's output."""
-    by_label: dict[str, list[str]] = {}
-    for detail in details:
-        label, _, line = detail.partition(": ")
-        by_label.setdefault(label, []).append(line)
+def add_details(screen: Screen, details: Iterable[Detail]) -> None:
+    """Add the details of an application's failure, those of one kind together."""
+    by_label: dict[DetailKind, list[str]] = {}
+    for kind, line in details:
+        by_label.setdefault(kind, []).append(line)
     for label, lines in by_label.items():
-        if label == "stack":
+        if label is DetailKind.STACK:
             screen.listed(label, lines[:1], Rank.PROGRAM_OUTPUT)
             screen.listed(label, lines[1:], Rank.OTHER_STACKS)
-        elif label == "keys":
+        elif label is DetailKind.KEYS:
             screen.listed(label, lines, Rank.PROGRAM_OUTPUT)
         else:
             screen.quote(label, lines, Rank.PROGRAM_OUTPUT)

@@ -107,7 +107,7 @@ class _History:
         self._has_updates = len(self._lookups) < len(self._names)
         self._has_values = any(call.f in self._lookups and _has_value(call) for call in calls)
         #: The first gap of each kind.
-        self._doubts: dict[str, str] = {}
+        self._gaps: dict[str, str] = {}
 
     def read(self) -> list[Call]:
         kept = []
@@ -118,7 +118,7 @@ class _History:
             answer = call if is_plain else self._answer(call)
             if answer is not None:
                 kept.append(answer)
-        self._reading.gaps += self._doubts.values()
+        self._reading.gaps += self._gaps.values()
         if self._saw_no_write():
             self._reading.gaps.append(NO_WRITE_SEEN)
         return kept
@@ -155,10 +155,10 @@ class _History:
         said = f"{name} ended with {literal(_error_of(call)):.60}"
         if call.type == INFO:
             advice = f"record it as fail, or add --option {OPTION}={IGNORE_ANSWERS}"
-            self._doubt("info", call, f"{said} but is indeterminate, so that answer was not checked; {advice}")
+            self._gap("info", call, f"{said} but is indeterminate, so that answer was not checked; {advice}")
             return call
         if meaning is Meaning.MAYBE_NOT_FOUND and not self._is_checking:
-            self._doubt("error", call, f"{said}, which may mean that the key was lost; {_CHOICES}")
+            self._gap("error", call, f"{said}, which may mean that the key was lost; {_CHOICES}")
             return call
         return self._found_nothing(call, name)
 
@@ -182,7 +182,7 @@ class _History:
             self._reading.left_out["reads of nil"] += 1
             return None
         if initial is not None and not self._is_checking and (self._model.may_lag or self._is_early(call)):
-            self._doubt(
+            self._gap(
                 "initial",
                 call,
                 f"{call.f} found nothing, but the initial value is {literal(initial):.40}; remove "
@@ -204,7 +204,7 @@ class _History:
         if self._is_checking:
             self._reading.has_negative_answers = True
             return call._replace(extra_ok={})
-        self._doubt("version", call, f"a read returned version {literal(version):.20} without its value; {_CHOICES}")
+        self._gap("version", call, f"a read returned version {literal(version):.20} without its value; {_CHOICES}")
         return call
 
     @cached_property
@@ -239,8 +239,8 @@ class _History:
                 first[key] = min(call.ret, first.get(key, call.ret))
         return first
 
-    def _doubt(self, kind: str, call: Call, words: str) -> None:
-        self._doubts.setdefault(kind, f"line {call.line}: {words}")
+    def _gap(self, kind: str, call: Call, words: str) -> None:
+        self._gaps.setdefault(kind, f"line {call.line}: {words}")
 
     def _saw_no_write(self) -> bool:
         """Return whether a register was updated, but all its answers are negative."""

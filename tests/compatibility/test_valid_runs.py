@@ -42,3 +42,11 @@ def test_a_line_of_a_journal_of_format_1_is_read() -> None:
     outcome = SeedOutcome.from_data(line)
     assert (outcome.seed, outcome.reason) == (3, "the model crashed")
     assert outcome.claims[0].waived == {"lost-with-log": 2}
+
+
+def test_a_line_of_a_journal_of_format_2_is_read() -> None:
+    empty = {"coverage": {}, "away": [{}, []], "states": [], "gaps": [], "claims": []}
+    line = {"seed": 3, "verdict": "invalid", "notes": ["allowed: 2 duplicates"], "details": ["output: Error: x"]}
+    outcome = SeedOutcome.from_data(line | empty)
+    assert (outcome.notes, outcome.details) == (["allowed: 2 duplicates"], [("output", "Error: x")])
+    assert SeedOutcome.from_data(json.loads(outcome.to_json())) == outcome

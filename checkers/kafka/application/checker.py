@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind, Count
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import coverage, rules
@@ -144,7 +145,7 @@ class Application(Guarantees):
         """
         if damage is not None and self._facts.allows(rule, *topics or [topic_of(str(damage.key))]):
             self.claim_of(rule).waive(ALLOWED.name)
-            self.notes.append(f"allowed: {damage.what}")
+            self.notes.append(Note.of(NoteKind.ALLOWED, rule.name, f"allowed: {damage.what}"))
         else:
             super().found(rule, damage)
 
@@ -185,8 +186,12 @@ class Application(Guarantees):
                     records.difference_update(*(send.records for send in partition.sends if send.is_acknowledged))
             if records:
                 self.notes.append(
-                    f"{topic} lacks {count(len(records), 'record')} for which the producer got no "
-                    "acknowledgement; the application must handle such errors"
+                    Note.of(
+                        NoteKind.UNACKNOWLEDGED,
+                        topic,
+                        f"{topic} lacks {count(len(records), 'record')} for which the producer got no "
+                        "acknowledgement; the application must handle such errors",
+                    )
                 )
 
     def _check_pipelines(self, progress: Progress, end: Event) -> None:

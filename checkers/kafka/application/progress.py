@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise, takewhile
 from statistics import median
 
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.groups import Standing, standing_of, unfetched
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
@@ -180,13 +181,19 @@ class Progress:
         if is_unseen and not (has_quit and must_go_on) and (must_go_on or not has_gone_on):
             self.unseen.append(standing)
         elif not must_go_on and has_gone_on and not standing.is_looping and (has_quit or is_unseen or not is_late):
-            self.notes.append(f"{left} when the application ended")
+            self.notes.append(Note.of(NoteKind.WORK_LEFT, standing.group.name, f"{left} when the application ended"))
         elif is_late:
             self._stall(standing, f"made no progress {self._waited(since_us)}")
         elif facts.must_catch_up and self.has_ended and not (facts.was_stopped or facts.has_failed or is_unseen):
             self._stall(standing, "had not caught up when the application exited")
         elif facts.was_stopped and not facts.must_catch_up and self._is_working(standing):
-            self.notes.append(f"{left}, and was still working when the application was stopped")
+            self.notes.append(
+                Note.of(
+                    NoteKind.WORK_LEFT,
+                    standing.group.name,
+                    f"{left}, and was still working when the application was stopped",
+                )
+            )
         else:
             idle = "" if has_gone_on else ", and had made no progress since the last fault"
             limit = rough_duration(self.limit_us)

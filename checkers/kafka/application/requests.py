@@ -212,7 +212,7 @@ class ApplicationReader(Reader):
             sequenced=None if event.producer is None else Sequenced(*event.producer),
             is_idempotent=event.producer is not None,
             is_transactional=is_transactional,
-            doubt=NEVER,
+            indeterminate_from=NEVER,
         )
         self._partition(event.key).sends.append(send)
 
@@ -221,14 +221,14 @@ class ApplicationReader(Reader):
         send = self._sends[event.batch]
         send.answer = event
         if event.type != OK:
-            send.doubt = event.index
+            send.indeterminate_from = event.index
             return
         send.offset = event.base_offset
         if not send.is_transactional or send.sequenced is None:
-            send.promise, send.doubt = event, None
+            send.promise, send.indeterminate_from = event, None
             return
         pending = self._pending.setdefault(send.sequenced[:2], [])
-        if any(isinstance(each, Send) and each.doubt != NEVER for each in pending[:2]):
+        if any(isinstance(each, Send) and each.indeterminate_from != NEVER for each in pending[:2]):
             pending.clear()  # the client has given up on the commit, and has begun another transaction
         pending.append(send)
         if send.owner is not None:
@@ -264,7 +264,7 @@ class ApplicationReader(Reader):
         is_committed = commits and event.type == OK
         for each in self._pending.get(producer, ()):
             if isinstance(each, Send):
-                each.promise, each.doubt = (event, None) if is_committed else (None, event.index)
+                each.promise, each.indeterminate_from = (event, None) if is_committed else (None, event.index)
             elif is_committed:
                 self._commit(each, event)
         if is_committed or not commits:

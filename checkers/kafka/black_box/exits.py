@@ -13,6 +13,7 @@
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
@@ -63,7 +64,7 @@ class Exits(BaseChecker):
         words = f"{stop.node} exited{code} at {seconds(stop.time_us)}"
         cause = self._disk_fault(stop, started_us) or (start and self._failed_start(start, stop))
         if cause:
-            self.notes.append(f"server {words}, as expected: {cause}")
+            self.notes.append(Note.of(NoteKind.EXPECTED_EXIT, str(stop.node), f"server {words}, as expected: {cause}"))
         else:
             self.report(UNEXPLAINED_EXIT, f"Server {words}, and no fault explains that.{log_words(stop)}", stop)
 

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
@@ -109,9 +110,15 @@ class Stalls(BaseChecker):
         parts = [part for stall in (*self._ended, *self._current.values()) for part in self._without_faults(stall)]
         stalls = sorted((part for part in parts if _length_us(part) >= STALL_US), key=_length_us, reverse=True)
         for what, from_us, to_us in stalls[:_SHOWN]:
-            self.notes.append(f"a stall without a fault: {what} from {seconds(from_us)} to {seconds(to_us)}")
+            self.notes.append(
+                Note.of(
+                    NoteKind.STALL, what, f"a stall without a fault: {what} from {seconds(from_us)} to {seconds(to_us)}"
+                )
+            )
         if len(stalls) > _SHOWN:
-            self.notes.append(f"{count(len(stalls) - _SHOWN, 'shorter stall')} without a fault")
+            self.notes.append(
+                Note.of(NoteKind.STALL, "", f"{count(len(stalls) - _SHOWN, 'shorter stall')} without a fault")
+            )
         return super().finish()
 
     def _without_faults(self, stall: _Stall) -> Iterator[_Stall]:

@@ -53,7 +53,7 @@ def find_duplicates(logs: Sequence[tuple[Partition, Log]], reader: Reader, count
     if not stored:
         return Duplicates([])
     sends = sorted((send for partition, _ in logs for send in partition.sends), key=lambda send: send.number)
-    if all(send.doubt is None and not send.life for send in sends) and _has_each_once(logs):
+    if all(send.indeterminate_from is None and not send.life for send in sends) and _has_each_once(logs):
         return Duplicates([])
     intents = retries.by_content(sends, stored, counts_restarts)
     surplus = {record: number - intents[record].meant for record, number in stored.items()}

@@ -56,7 +56,7 @@ def _placed(partition: Partition, log: Log) -> Iterator[_Placed]:
     sends = [send for send in partition.sends if send.channel is not None]
     resent = (
         retries.repeated(chain.from_iterable(send.records for send in sends))
-        if any(send.doubt is not None for send in sends)
+        if any(send.indeterminate_from is not None for send in sends)
         else {}
     )
     contents = retries.by_content(sends, resent, counts_restarts=False)

@@ -44,15 +44,15 @@ class Intent:
             self.meant += 1
             while doubtful and doubtful[0].life < send.life:
                 doubtful.popleft()
-        (done if send.doubt is None else doubtful).append(send)
+        (done if send.indeterminate_from is None else doubtful).append(send)
 
 
 def _may_repeat(earlier: Send, later: Send, counts_restarts: bool) -> bool:
-    assert earlier.doubt is not None
+    assert earlier.indeterminate_from is not None
     if earlier.life != later.life:
         return counts_restarts
     # The close of a connection can be recorded after the retry on the next one.
-    return earlier.doubt < later.sent.index or (
+    return earlier.indeterminate_from < later.sent.index or (
         earlier.sent.key == later.sent.key and earlier.channel != later.channel and not earlier.is_acknowledged
     )
 

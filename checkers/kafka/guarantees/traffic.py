@@ -44,7 +44,7 @@ class Send:
     is_hidden: a client's read may leave the records out, as it does with markers.
     promise: the event from which the records must stay in the log.
     offset: where, if that is known.
-    doubt: the index of the event from which the producer has reason to send the records again.
+    indeterminate_from: the index of the event from which the producer has reason to send the records again.
     """
 
     sent: Event
@@ -65,7 +65,7 @@ class Send:
     answer: Event | None = None
     promise: Event | None = None
     offset: int | None = None
-    doubt: int | None = None
+    indeterminate_from: int | None = None
 
     @property
     def is_acknowledged(self) -> bool:

@@ -9,6 +9,7 @@ In the header, `asked_operations` says what the user's operations are meant to d
 
 from collections import Counter
 
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
@@ -86,11 +87,18 @@ class AskedOperations:
 
     def notes(self) -> list[str]:
         """Return which parts of the workload tested nothing."""
-        notes = [f"{note}{self._why(purpose)}" for purpose, note in _NOTES.items() if self._is_untested(purpose)]
+        notes: list[str] = [
+            Note.of(NoteKind.NEVER_SUCCEEDED, purpose, f"{note}{self._why(purpose)}")
+            for purpose, note in _NOTES.items()
+            if self._is_untested(purpose)
+        ]
         tested = [purpose for purpose in _GAPS if purpose in self.asked and not self._is_untested(purpose)]
         if tested and self._served_early.isdisjoint(tested):
             notes.append("no write that began before the heal succeeded, so no record was exposed to a fault")
         unwritten = [partition for partition, is_written in self._written.items() if not is_written]
         if PRODUCE in self.asked and unwritten:
-            notes.append(f"every produce to {', '.join(unwritten)} failed{self._why(PRODUCE)}")
+            names = ", ".join(unwritten)
+            notes.append(
+                Note.of(NoteKind.NEVER_SUCCEEDED, names, f"every produce to {names} failed{self._why(PRODUCE)}")
+            )
         return notes

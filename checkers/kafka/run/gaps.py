@@ -11,6 +11,7 @@ leader's log lacks metadata that it knows to be committed. The topics that are g
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.histories.durations import seconds
@@ -74,5 +75,11 @@ class BeyondPromises(BaseChecker):
                 end = agreed
             until = "on" if end is None else f"to {seconds(end.time_us)}"
             when = f"from {seconds(start.time_us)} {until}"
-            self.notes.append(f"not checked {when} ({fault}), because {consequence}: {rules}")
+            self.notes.append(
+                Note.of(
+                    NoteKind.BEYOND_PROMISES,
+                    assumption.name,
+                    f"not checked {when} ({fault}), because {consequence}: {rules}",
+                )
+            )
         return super().finish()

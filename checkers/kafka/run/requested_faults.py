@@ -17,6 +17,7 @@ from fencepost.checkers.core.claims import ClaimId, ClaimKind, Count
 from fencepost.checkers.core.conclusion import NOT_INJECTED
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -110,9 +111,11 @@ class RequestedFaults(BaseChecker):
     def _on_fault(self, event: ev.Injected, index: int | None) -> None:
         description = f"fault {index}, {event.f} at {seconds(event.time_us)}"
         if event.error is None and index in self._until:
-            self._not_reached[index] = (
+            self._not_reached[index] = Note.of(
+                NoteKind.UNTIL_NOT_REACHED,
+                self._until[index],
                 f"fault {index}, {event.f}, never reached its until point {self._until[index]}, so it lasted its "
-                "whole duration"
+                "whole duration",
             )
         needs_time = has_trait(event.f, _NEEDS_TIME)
         if event.error is not None:

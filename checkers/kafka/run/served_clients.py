@@ -12,6 +12,7 @@ never succeeded, they are listed in the notes.
 from fencepost.checkers.core.claims import ClaimId
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.run.asked_operations import AskedOperations
 from fencepost.checkers.state.shared import SharedState
@@ -66,8 +67,12 @@ class ServedClients(BaseChecker):
                 errors = self._errors.get(f, {})
                 most = max(errors, key=lambda error: errors[error], default=_NO_RESPONSE)
                 self.notes.append(
-                    f"{f} never succeeded in {count(tried, 'attempt')}, so it was not tested; the most "
-                    f"common result was {most}"
+                    Note.of(
+                        NoteKind.NEVER_SUCCEEDED,
+                        f,
+                        f"{f} never succeeded in {count(tried, 'attempt')}, so it was not tested; the most "
+                        f"common result was {most}",
+                    )
                 )
         if self.header.has_final_reads and "final-read" not in self._tried:
             self.gap("the clients never reached the final reads, so a loss of records might not show")

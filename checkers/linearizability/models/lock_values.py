@@ -23,7 +23,7 @@ def owner_of(call: Call) -> Any:
     return next(owner for owner in (_stated_owner(call), call.argument, call.process) if owner is not None)
 
 
-def doubt_owners(calls: Sequence[Call], reading: ReadContext) -> None:
+def add_gaps_of_owners(calls: Sequence[Call], reading: ReadContext) -> None:
     """Add a gap if processes share a reentrant lock only because they give the same value."""
     if any(_value(call) not in (None, owner_of(call)) for call in calls if call.type == OK):
         reading.note(f"values other than the owner are not read; {_IF_NAME}")
@@ -44,7 +44,7 @@ def doubt_owners(calls: Sequence[Call], reading: ReadContext) -> None:
         reading.note(f"values are read as owners, though several processes give the same one; {_IF_NAME}")
 
 
-def doubt_unread_values(calls: Sequence[Call], reading: ReadContext) -> None:
+def add_gaps_of_values(calls: Sequence[Call], reading: ReadContext) -> None:
     """Say that a mutex does not read values. Add a gap if one value is acquired twice without a release."""
     if all(_value(call) is None for call in calls if call.type == OK):
         return

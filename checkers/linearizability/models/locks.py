@@ -16,7 +16,12 @@ from typing import Any
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.effects import NEVER_POSSIBLE, REFUSED, SAME, Effect, EffectModel
 from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
-from fencepost.checkers.linearizability.models.lock_values import OWNER, doubt_owners, doubt_unread_values, owner_of
+from fencepost.checkers.linearizability.models.lock_values import (
+    OWNER,
+    add_gaps_of_owners,
+    add_gaps_of_values,
+    owner_of,
+)
 from fencepost.checkers.linearizability.models.reading import Reader, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.notation import literal
@@ -96,12 +101,12 @@ KINDS = (
         "mutex",
         "a lock without an owner: acquire, release (as in Knossos)",
         make_mutex,
-        Reader("mutex", {"acquire": _anonymous, "release": _anonymous}, doubt=doubt_unread_values),
+        Reader("mutex", {"acquire": _anonymous, "release": _anonymous}, add_gaps=add_gaps_of_values),
     ),
     ModelKind(
         "reentrant-lock",
         "a lock that its holder may acquire again and must release as often",
         make_reentrant_lock,
-        Reader("reentrant-lock", {"acquire": _owned, "release": _owned}, fields=(OWNER,), doubt=doubt_owners),
+        Reader("reentrant-lock", {"acquire": _owned, "release": _owned}, fields=(OWNER,), add_gaps=add_gaps_of_owners),
     ),
 )

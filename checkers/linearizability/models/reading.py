@@ -36,7 +36,7 @@ class Reader:
     repeating: functions whose completion repeats the argument, in addition to `REPEATING`.
     validate: raises HistoryError if the calls do not fit together.
     negative_answers: the negative answers that the model understands, if there are any.
-    doubt: adds notes and gaps for calls that can be read in more than one way.
+    add_gaps: adds notes and gaps for calls that can be read in more than one way.
     refine: changes the list of operations by what only the whole history shows.
     """
 
@@ -46,7 +46,7 @@ class Reader:
     repeating: tuple[str, ...] = ()
     validate: Callable[[Sequence[Call]], None] | None = None
     negative_answers: NegativeAnswers | None = None
-    doubt: Callable[[Sequence[Call], ReadContext], None] | None = None
+    add_gaps: Callable[[Sequence[Call], ReadContext], None] | None = None
     refine: Callable[[Recorded, ReadContext], None] | None = None
 
     def __call__(self, calls: Iterable[Call]) -> Recorded:
@@ -67,8 +67,8 @@ class Reader:
         earlier = len(reading.gaps)
         if self.negative_answers is not None:
             calls = self.negative_answers.read(calls, reading)
-        if self.doubt is not None:
-            self.doubt(calls, reading)
+        if self.add_gaps is not None:
+            self.add_gaps(calls, reading)
         for call in paced(calls, reading.spend):
             operation = self.functions[call.f](call)
             if operation is None:

@@ -12,7 +12,7 @@ from fencepost.harness.advice.changes import (
     ZOOKEEPERS,
     Change,
 )
-from fencepost.harness.advice.obstacles import some
+from fencepost.harness.advice.problems import some
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.cluster_files.description import Description, values_of
 from fencepost.harness.cluster_files.positions import position_of

@@ -4,6 +4,7 @@ import contextlib
 from collections.abc import Callable, Sequence
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.harness.application.cluster.feeder import FEED_US, Feeder
 from fencepost.harness.application.cluster.readiness import Readiness
 from fencepost.harness.application.cluster.topic_access import Writer
@@ -160,7 +161,13 @@ class RunningServices:
     def _note_start_of_feed(self) -> None:
         course, now_us = self._course, self._server.execution.cluster.now_us
         if unread := self._readiness.unread:
-            course.notes.append(f"the feed began at {seconds(now_us)}, although nobody had fetched {unread[0]}")
+            course.notes.append(
+                Note.of(
+                    NoteKind.EARLY_FEED,
+                    unread[0],
+                    f"the feed began at {seconds(now_us)}, although nobody had fetched {unread[0]}",
+                )
+            )
         if 0 < self._progress.healed_us < now_us and not (course.is_seeded or course.scenarios):
             course.notes.append("a fault had ended before the feed began; it can wait for application:working")
 

@@ -68,11 +68,11 @@ class Layout(NamedTuple):
 class Habit(NamedTuple):
     """Something that an application does if it sends one of these requests.
 
-    lack: the words for one that does not.
+    not_applicable: the words for one that does not.
     """
 
     apis: tuple[str, ...]
-    lack: str
+    not_applicable: str
 
 
 PRODUCING = Habit(("produce",), "it does not produce")

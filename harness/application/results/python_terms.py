@@ -3,6 +3,8 @@
 import re
 from typing import TypeVar, cast
 
+from fencepost.checkers.core.notes import Note
+
 T = TypeVar("T")
 
 #: Each pattern with what replaces it, in this order.
@@ -38,4 +40,4 @@ def in_python_terms(value: T, is_virtual: bool = False) -> T:
     text = value.replace("--until-caught-up", "until_caught_up=True" if is_virtual else "wait_until_caught_up()")
     for pattern, replacement in _TERMS:
         text = re.sub(pattern, replacement, text)
-    return cast("T", text)
+    return cast("T", Note.of(value.kind, value.subject, text) if isinstance(value, Note) else text)

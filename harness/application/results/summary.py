@@ -14,6 +14,7 @@ from fencepost.harness.terminal import guarantees, output
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import add_details
+from fencepost.harness.text.details import Detail, DetailKind
 from fencepost.histories.plurals import count
 
 #: The fields of `application` that `totals_words` adds up, each with its name for `checked_words`.
@@ -36,18 +37,19 @@ def shown_violations(data: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [one | hidden if one["checker"] == Application.name else one for one in data["violations"]]
 
 
-def details(data: Mapping[str, Any]) -> list[str]:
-    """Return the keys of the violations' records, a stall's stacks and the last output, each as "label: line"."""
+def details(data: Mapping[str, Any]) -> list[Detail]:
+    """Return the keys of the violations' records, a stall's stacks and the last output."""
     violations, about = data["violations"], data["application"]
     with_keys = [one for one in violations if one.get("keys")][: output.MAX_SHOWN]
     # Python underlines the lines of a traceback.
     printed = [line for line in about["output"] if line.strip(" ^~")] if violations or about["failures"] else []
     distinct = [line for line, _ in groupby(printed)]  # a client that retries logs one line again and again
+    keys = [(f"{one['rule']}: " if len(violations) > 1 else "") + ", ".join(one["keys"]) for one in with_keys]
     return [
-        *("keys: " + (f"{one['rule']}: " if len(violations) > 1 else "") + ", ".join(one["keys"]) for one in with_keys),
-        *(f"verify: {line}" for one in violations for line in one.get("output", ())),
-        *(f"stack: {line}" for line in about.get("waits", [])[:_WAIT_LINES]),
-        *(f"output: {line}" for line in distinct[-_OUTPUT_LINES:]),
+        *(Detail(DetailKind.KEYS, line) for line in keys),
+        *(Detail(DetailKind.VERIFY, line) for one in violations for line in one.get("output", ())),
+        *(Detail(DetailKind.STACK, line) for line in about.get("waits", [])[:_WAIT_LINES]),
+        *(Detail(DetailKind.OUTPUT, line) for line in distinct[-_OUTPUT_LINES:]),
     ]
 
 

@@ -129,7 +129,7 @@ class ApplicationResult:
 
     def details(self) -> list[str]:
         """Return the keys of the records that the violations are about, and the end of the commands' output."""
-        return summary.details(self.data)
+        return list(map(str, summary.details(self.data)))
 
     def add_rows(self, screen: Screen) -> None:
         """Add the verdict and what was checked."""

@@ -14,11 +14,11 @@ from fencepost.nemesis.core.events import APPLICATION
 class Aimed(NamedTuple):
     """A schedule with its aim.
 
-    lack: why it cannot happen to that work, or None.
+    not_applicable: why it cannot happen to that work, or None.
     """
 
     schedule: Schedule
-    lack: str | None = None
+    not_applicable: str | None = None
 
 
 def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -> list[Aimed]:
@@ -33,9 +33,11 @@ def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -
     aims = [aim for service in deployment.services for aim in _aims_of(service, deployment, profile)]
     if label := schedule.aim.label:
         aims = _named(schedule, aims, deployment, profile)
-    found = [Aimed(schedule._replace(aim=aim), _lack(schedule.name, aim, deployment, profile)) for aim in aims]
+    found = [
+        Aimed(schedule._replace(aim=aim), _why_not_applicable(schedule.name, aim, deployment, profile)) for aim in aims
+    ]
     # A scenario that the user has named must happen. Its run shows why it does not.
-    if all(one.lack for one in found) and (label or len(found) == 1 or not schedule.is_optional):
+    if all(one.not_applicable for one in found) and (label or len(found) == 1 or not schedule.is_optional):
         return [Aimed(found[0].schedule)]
     return found
 
@@ -88,12 +90,12 @@ def _with_topics(aim: Aim, group: WorkingGroup, deployment: Deployment, profile:
     return aim._replace(input=topic, output="" if others else aim.output if writes(aim.output or "") else None)
 
 
-def _lack(name: str, aim: Aim, deployment: Deployment, profile: Profile) -> str | None:
+def _why_not_applicable(name: str, aim: Aim, deployment: Deployment, profile: Profile) -> str | None:
     scenario, instances = SCENARIOS[name], deployment.instances_of(aim)
     if scenario.requires is GROUPS and not profile.times_of(f"{APPLICATION}assigned", instances):
-        return GROUPS.lack
+        return GROUPS.not_applicable
     if not profile.times_of(scenario.point(aim), instances):
-        return scenario.requires.lack if scenario.requires else "it neither reads nor writes"
+        return scenario.requires.not_applicable if scenario.requires else "it neither reads nor writes"
     if (
         scenario.requires is PRODUCING
         and aim.group

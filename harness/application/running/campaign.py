@@ -8,11 +8,17 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS, Schedule, faults_from_json
 from fencepost.harness.application.results.load import was_only_late
-from fencepost.harness.application.results.summary import TOTALS
+from fencepost.harness.application.results.summary import TOTALS, details
 from fencepost.harness.application.results.verdict import ApplicationResult, without_records
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, with_grace
 from fencepost.harness.application.running.plan import Plan, Run
-from fencepost.harness.application.running.series import NOT_TRIGGERED, Reference, has_only_missed, lack, run_aimed
+from fencepost.harness.application.running.series import (
+    NOT_TRIGGERED,
+    Reference,
+    has_only_missed,
+    run_aimed,
+    why_not_applicable,
+)
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
@@ -124,11 +130,17 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
     profile, kept, notes = reference.profile, [], []
     assert profile is not None
     for schedule in schedules:
-        why = lack(schedule.name, plan, profile.apis, profile.has_spare_broker) if schedule.name in SCENARIOS else None
+        why = (
+            why_not_applicable(schedule.name, plan, profile.apis, profile.has_spare_broker)
+            if schedule.name in SCENARIOS
+            else None
+        )
         if why is None:
             aimed = reference.aimed(plan, schedule)
-            kept += [one.schedule for one in aimed if one.lack is None]
-            notes += [f"{one.schedule.title} is not applicable: {one.lack}" for one in aimed if one.lack]
+            kept += [one.schedule for one in aimed if one.not_applicable is None]
+            notes += [
+                f"{one.schedule.title} is not applicable: {one.not_applicable}" for one in aimed if one.not_applicable
+            ]
         elif schedule.is_optional:
             notes.append(f"{schedule.name} is not applicable: {why}")
         else:
@@ -151,6 +163,6 @@ def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
         virtual_us=result.run.end_us,
         faults=json.dumps(run.faults),
         notes=about["notes"],
-        details=result.details(),
+        details=details(result.data),
         extra={"schedule": run.name, **extra, **data.get("extra", {})},
     )

@@ -119,11 +119,11 @@ def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, Appli
     return run, result
 
 
-def lack(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = True) -> str | None:
+def why_not_applicable(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = True) -> str | None:
     """Return why a scenario cannot apply to an application that sends these requests, or None."""
     scenario = SCENARIOS[name]
     if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
-        return scenario.requires.lack
+        return scenario.requires.not_applicable
     if scenario.deletes_input and (plan.needs_baseline or plan.deployment.expected.verify):
         return "--expect and --verify cannot allow for deleted input"
     return "the cluster cannot spare a broker" if scenario.needs_spare_broker and not has_spare_broker else None
@@ -170,7 +170,7 @@ class ScheduleRunner:
     def run_all(self, schedules: Sequence[Schedule]) -> list[Outcome]:
         """Run all, up to a KeyboardInterrupt. A failure without faults is the only outcome. Raises InputError."""
         for name in [one.name for one in schedules if one.name in SCENARIOS and not one.is_optional]:
-            if (why := lack(name, self.plan, _ALL_APIS)) is not None:
+            if (why := why_not_applicable(name, self.plan, _ALL_APIS)) is not None:
                 raise InputError(f"--schedule {name}: {why}; leave one of them out")
         if self._needs_reference(schedules) and (failed := self._failed_reference()) is not None:
             return [failed]
@@ -194,8 +194,8 @@ class ScheduleRunner:
                 return self.run_all(schedules)
         for (schedule, _), outcome in zip(planned, outcomes, strict=False):
             if schedule.is_optional and has_only_missed(schedule.name, outcome.result):
-                outcome.not_applicable = self._lack(schedule)
-                outcome.is_missed = lack(schedule.name, self.plan, self._used_apis) is None
+                outcome.not_applicable = self._why_not_applicable(schedule)
+                outcome.is_missed = why_not_applicable(schedule.name, self.plan, self._used_apis) is None
         return outcomes
 
     @property
@@ -231,12 +231,14 @@ class ScheduleRunner:
         scenario, knows_habits = SCENARIOS[schedule.name], any(one.verdict == "valid" for one in earlier)
         is_costly = scenario.requires in (GROUPS, TRANSACTIONS) or scenario.deletes_input
         apis = self._used_apis if is_costly and knows_habits else _ALL_APIS
-        return lack(schedule.name, self.plan, apis, self._has_spare_broker)
+        return why_not_applicable(schedule.name, self.plan, apis, self._has_spare_broker)
 
-    def _lack(self, schedule: Schedule) -> str | None:
+    def _why_not_applicable(self, schedule: Schedule) -> str | None:
         scenario = SCENARIOS[schedule.name]
         is_excused = scenario.deletes_input or schedule.title in self._finished
-        return lack(schedule.name, self.plan, self._used_apis) or (scenario.excuse if is_excused else None)
+        return why_not_applicable(schedule.name, self.plan, self._used_apis) or (
+            scenario.excuse if is_excused else None
+        )
 
     @contextmanager
     def _timed(self, name: str, title: str | None) -> Iterator[tuple[Outcome, Progress]]:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.policy.causes import ALLOWED
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.reduced import Reduced
@@ -16,7 +17,6 @@ from fencepost.harness.application.shrinking.reduction import Attempt, reduce_fa
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.terminal import guarantees, junit, output
 from fencepost.harness.terminal.layout import Rank
-from fencepost.harness.terminal.notes import shared_notes
 from fencepost.harness.terminal.progress import Progress
 from fencepost.harness.terminal.screen import Screen
 from fencepost.harness.terminal.violations import rules

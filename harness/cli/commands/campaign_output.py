@@ -16,8 +16,8 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig, reason_class
+from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
+from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.soak import SeedRange, Total
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
@@ -198,10 +198,10 @@ def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int
 
 
 def _add_unknown(screen: Screen, campaign: Campaign) -> None:
-    """Group the unknown seeds by their reason, ignoring numbers in it. Add the lowest seed of each group."""
-    firsts: dict[str, SeedOutcome] = {}
+    """Group the unknown seeds by the kind of their reason. Add the lowest seed of each group."""
+    firsts: dict[ReasonKind, SeedOutcome] = {}
     for outcome in campaign.outcomes.values():
-        if (reason := reason_class(outcome)) is not None and not campaign.config.sets_aside(outcome):
+        if (reason := outcome.reason_kind) is not None and not campaign.config.sets_aside(outcome):
             firsts.setdefault(reason, outcome)
     for place, (reason, first) in enumerate(firsts.items()):
         others, is_told = campaign.reasons[reason] - 1, place == 0 and campaign.verdict == "unknown"
@@ -378,7 +378,7 @@ def junit_cases(
             for rule, directory in shrunk.items()
             if directory is not None and rule in rules(outcome.violations)
         ]
-        yield case._replace(details=(*case.details, *outcome.details, *minimal))
+        yield case._replace(details=(*case.details, *map(str, outcome.details), *minimal))
     if valid > _MOST_VALID_CASES:
         yield junit.Case(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
     if campaign.verdict == "unknown" or campaign.interrupted:

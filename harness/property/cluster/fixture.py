@@ -12,6 +12,7 @@ from hypothesis import currently_in_test_context
 
 from fencepost.checkers.core.findings import VALID
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
 from fencepost.harness.analysis.skips import skip_line, skipped_faults
@@ -152,7 +153,11 @@ class ClusterRun:
         skipped = skipped_faults(faults, result.events, result.spec.duration_us, True)
         return [
             *checker_notes(self.verdict, ((one.checker, one.notes) for one in result.results)),
-            *(f"skipped: {skip_line(skip)}" for skip in skipped if "asked" in faults[skip["fault"]]),
+            *(
+                Note.of(NoteKind.FAULT_SKIPPED, skip["kind"], f"skipped: {skip_line(skip)}")
+                for skip in skipped
+                if "asked" in faults[skip["fault"]]
+            ),
             *expected_losses(excuse.reason for one in result.results for excuse in one.excused),
         ]
 

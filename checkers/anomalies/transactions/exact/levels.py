@@ -43,12 +43,12 @@ def decide_levels(problem: Problem, findings: AnalysisState, *, lists: bool) -> 
     Raises Exhausted when the budget runs out.
     """
     presumed = forbidden(["read-committed"], ["internal"])
-    obstacle = next((anomaly.kind for anomaly in findings.anomalies if anomaly.kind in presumed), None)
+    unmet = next((anomaly.kind for anomaly in findings.anomalies if anomaly.kind in presumed), None)
     proofs: dict[str, Proof | None] = {}
     for name, missing in list(findings.incomplete.items()):
         undecided = f"the check of {name} is incomplete; not looked for: {missing}"
-        if obstacle:
-            findings.evidence.gap(f"{undecided}. It needs a history without {obstacle}; {_WEAKER_MEANING}")
+        if unmet:
+            findings.evidence.gap(f"{undecided}. It needs a history without {unmet}; {_WEAKER_MEANING}")
             continue
         if findings.has_searched_cycles and missing in (UNREAD, UNORDERED) and not problem.has_choices():
             del findings.incomplete[name]

@@ -19,7 +19,7 @@ from docs.transcripts import follow
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.real.java.distributions import java_command, zookeeper_class_path
 from fencepost.histories.errors import InputError
-from fencepost.histories.event import OK
+from fencepost.histories.event import OK, Event
 from fencepost.histories.history import read_history
 
 #: Long enough for a busy machine.
@@ -141,17 +141,30 @@ def test_one_impossible_read_is_found(real_run: tuple[Path, dict[str, Any]]) -> 
     assert "SessionOrder" in rules
 
 
+def _has_a_session_gone_back(events: list[Event]) -> bool:
+    """Whether a process has read an older version of a register than it had read before."""
+    newest: dict[tuple[Any, Any], int] = {}
+    for event in events:
+        if event.type == OK and event.f == "read":
+            if event.epochs["version"] < newest.get((event.process, event.key), 0):
+                return True
+            newest[event.process, event.key] = event.epochs["version"]
+    return False
+
+
 @pytest.mark.conformance
 def test_the_how_to(tmp_path: Path) -> None:
-    races = {
-        "forgotten-disk-error": [
-            "VALID ... 2 faults in ...",
-            "INVALID ... every write to the disk of ...",
-            "UNKNOWN ... faults io-error skipped fault 1 kill ... is down already ...",
-        ],
-        "fencepost check": ["VALID ... model versioned-register ...", "INVALID ... model versioned-register ..."],
-    }
-    assert_as_shown(follow(HOW_TO / "test-zookeeper.md", tmp_path), races)
+    """The servers race, so the stored history decides which verdicts are right."""
+    steps = list(follow(HOW_TO / "test-zookeeper.md", tmp_path))
+    events = read_history(tmp_path / "store/real-zookeeper-1/history.jsonl").events
+    run, check = ["INVALID ... every write to the disk of ..."], ["INVALID ... model versioned-register ..."]
+    if not _has_a_session_gone_back(events):
+        check.append("VALID ... model versioned-register ...")
+        if any(event.f == "kill" and event.error is not None for event in events):
+            run.append("UNKNOWN ... faults io-error skipped fault 1 kill ... is down already ...")
+        else:
+            run.append("VALID ... 2 faults in ...")
+    assert_as_shown(steps, {"forgotten-disk-error": run, "fencepost check": check})
 
 
 @pytest.mark.conformance

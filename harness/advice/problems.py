@@ -47,7 +47,7 @@ _MOST_NAMED = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Obstacle:
+class Problem:
     """A problem of the cluster that no simulated failure shows.
 
     text: what is wrong, and what to do.
@@ -104,8 +104,8 @@ def setting_names(subject: Subject) -> tuple[str, str]:
     return (TRANSACTIONS_REPLICATION, TRANSACTIONS_MIN_ISR) if subject.is_transaction_log else (REPLICATION, MIN_ISR)
 
 
-def obstacles(subject: Subject, known: Circumstances, table: Table) -> list[Obstacle]:
-    """The obstacles of a subject, worst first.
+def problems(subject: Subject, known: Circumstances, table: Table) -> list[Problem]:
+    """The problems of a subject, worst first.
 
     table: its simulated rows.
     """
@@ -116,13 +116,13 @@ def obstacles(subject: Subject, known: Circumstances, table: Table) -> list[Obst
     return sorted(found, key=lambda one: one.headline is None)
 
 
-def _unmodelled(subject: Subject, known: Circumstances) -> Iterator[Obstacle]:
+def _unmodelled(subject: Subject, known: Circumstances) -> Iterator[Problem]:
     for name in dict.fromkeys((*subject.unmodelled, *known.unmodelled)):
         effect, reach, _ = UNMODELLED[name]
         if reach in _ROWS_OF and (name != PLACEMENT_OF_TRANSACTIONS or subject.is_transaction_log):
             whose = f" of {some(subject.topics)}" if name in subject.unmodelled else ""
             which = "rows that lose disks" if reach is Reach.DISKS else "rows"
-            yield Obstacle(
+            yield Problem(
                 f"Check {name}{whose} by other means: {effect}. That is not modelled, so {which} are UNKNOWN",
                 gap=f"{name} is not modelled",
                 rows=_ROWS_OF[reach],
@@ -130,29 +130,29 @@ def _unmodelled(subject: Subject, known: Circumstances) -> Iterator[Obstacle]:
             )
 
 
-def _not_given(subject: Subject, known: Circumstances) -> Iterator[Obstacle]:
+def _not_given(subject: Subject, known: Circumstances) -> Iterator[Problem]:
     if known.partly_shown:
-        yield Obstacle(
+        yield Problem(
             f"Give the whole output of kafka-topics --describe: partitions of {some(known.partly_shown)} are missing",
             gap="some partitions are not shown",
         )
     if known.is_minimum_unsure:
         is_usual = subject.replicas > 2 and not subject.is_unclean
-        yield Obstacle(
+        yield Problem(
             f"Give the controllers' files or --kafka-version: from 4.1, their {MIN_ISR} counts, and not the brokers'",
             gap=f"the controllers' {MIN_ISR} is not known",
             rows=_DEPEND_ON_THE_MINIMUM if is_usual else _ALL - ONE_NODE,
         )
 
 
-def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: Table) -> Iterator[Obstacle]:
+def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: Table) -> Iterator[Problem]:
     factor, minimum = setting_names(subject)
     names, brokers = some(subject.topics) if subject.topics else "a new topic", subject.spec.shape.brokers
     replicas = factor if subject.is_transaction_log or not subject.topics else "the replication factor"
     waits = subject.spec.producer_properties.get("acks", "all") in ("all", "-1")
     what = "transaction" if subject.is_transaction_log else "write"
     if state.assigned > brokers:
-        yield Obstacle(
+        yield Problem(
             f"Add brokers or lower {replicas}: {names} needs {state.assigned} brokers and cannot be created",
             f"Kafka refuses every {what}",
             f"{names} cannot be created",
@@ -160,7 +160,7 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
             writes_us=PERMANENT_US,
         )
     elif waits and state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
-        yield Obstacle(
+        yield Problem(
             f"{names} has {count(state.assigned, 'replica')} and a minimum of "
             f"{state.minimum}, which gives NOT_ENOUGH_REPLICAS before 3.7",
             f"Kafka refuses every {what}, without any failure",
@@ -170,7 +170,7 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
             writes_us=PERMANENT_US,
         )
     elif not state.has_leader:
-        yield Obstacle(
+        yield Problem(
             f"Restart the replicas of {names}: a partition has no leader",
             "a partition is offline",
             f"a partition of {names} is offline",
@@ -179,7 +179,7 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
         )
     elif state.is_degraded:
         is_refused = waits and state.in_sync < min(state.minimum, state.assigned)
-        yield Obstacle(
+        yield Problem(
             f"Bring {names} back in sync: a partition has {state.in_sync} of {state.assigned} replicas in sync"
             + (f", fewer than {minimum}={state.minimum}" if is_refused else ""),
             f"a partition refuses every {what} now" if is_refused else None,
@@ -193,7 +193,7 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
         and _stops(table, "broker")
         and (state.assigned > 1 or subject.is_transaction_log)
     ):
-        yield Obstacle(
+        yield Problem(
             f"with {count(state.assigned, 'replica')} and a minimum of "
             f"{state.minimum}, {names} takes no writes until a stopped broker is back",
             changes=_for_availability(subject, factor, minimum, state),
@@ -216,16 +216,16 @@ def _more_replicas(subject: Subject, factor: str, state: Replicas, replicas: int
     return (*brokers, Change(factor, str(replicas), str(state.assigned))) if state.assigned < replicas else ()
 
 
-def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iterator[Obstacle]:
+def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iterator[Problem]:
     no_group = "no consumer group can work"
     if state.assigned > subject.spec.shape.brokers:
-        yield Obstacle(
+        yield Problem(
             f"Add brokers or lower {OFFSETS_REPLICATION}: {OFFSETS_TOPIC} needs {state.assigned} brokers",
             no_group,
             f"{OFFSETS_TOPIC} cannot be created" if known.has_consumers else None,
         )
     elif state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
-        yield Obstacle(
+        yield Problem(
             f"{OFFSETS_TOPIC} has {count(state.assigned, 'replica')} "
             f"and a minimum of {state.minimum}, so before 3.7 every commit is refused",
             no_group,
@@ -236,7 +236,7 @@ def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iter
     elif state.is_degraded:
         is_refused = not state.has_leader or state.in_sync < min(state.minimum, state.assigned)
         is_unsure = not state.has_leader or subject.spec.properties.get(UNCLEAN, "").lower() == "true"
-        yield Obstacle(
+        yield Problem(
             f"Bring {OFFSETS_TOPIC} back in sync: a partition has "
             + (f"{state.in_sync} of {state.assigned} replicas in sync" if state.has_leader else "no leader"),
             "some consumer groups cannot commit now" if is_refused else None,
@@ -244,14 +244,14 @@ def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iter
             groups_us=UNTIL_REPAIRED_US if is_refused else None,
         )
     elif state.minimum >= state.assigned > 1:
-        yield Obstacle(
+        yield Problem(
             f"with {state.assigned} replicas of {OFFSETS_TOPIC}, groups cannot commit until a stopped broker is back",
             changes=_for_availability(subject, OFFSETS_REPLICATION, MIN_ISR, state),
         )
 
 
-def with_obstacles(table: Table, found: Sequence[Obstacle]) -> dict[str, RowResult]:
-    """The table as the obstacles leave it."""
+def with_problems(table: Table, found: Sequence[Problem]) -> dict[str, RowResult]:
+    """The table as the problems leave it."""
     rows = dict(table)
     for name in table:
         blocking = [one for one in found if one.gap is not None and name in one.rows]
@@ -264,11 +264,11 @@ def with_obstacles(table: Table, found: Sequence[Obstacle]) -> dict[str, RowResu
     return rows
 
 
-def _with_downtime(outcome: FailureOutcome, obstacle: Obstacle) -> FailureOutcome:
+def _with_downtime(outcome: FailureOutcome, problem: Problem) -> FailureOutcome:
     return replace(
         outcome,
-        writes_us=_at_least(outcome.writes_us, obstacle.writes_us),
-        groups_us=_at_least(outcome.groups_us, obstacle.groups_us),
+        writes_us=_at_least(outcome.writes_us, problem.writes_us),
+        groups_us=_at_least(outcome.groups_us, problem.groups_us),
     )
 
 
