@@ -122,6 +122,7 @@ TRAITS: dict[str, Trait] = {
     "reassign-partition": Trait.INSTANT,
     "elect-leader": Trait.INSTANT,
     "create-topic": Trait.INSTANT,
+    "add-partition": Trait.SIMULATION_ONLY,
     "delete-topic": Trait.INSTANT,
     "alter-config": Trait.NONE,
     "retention": Trait.INSTANT | Trait.SIMULATION_ONLY,

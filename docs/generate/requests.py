@@ -11,12 +11,16 @@ It leaves out those that Kafka 4.0 removed, and those of AddPartitionsToTxn that
 _ERRORS = """\
 A generated [`fail`](wire-protocol.md#faults) gives a request only these errors, and only where Kafka could.
 For example, `NOT_ENOUGH_REPLICAS` needs `acks=all`, and an unknown topic id gets `UNKNOWN_TOPIC_ID`."""
+_LASTING = """\
+After an abortable error, a client must abort its transaction or join its group again. No retry helps against a final
+one. An error in both columns is abortable in a transaction. Random schedules have neither class."""
 
 
 def render() -> str:
     apis = [APIS[key] for key in sorted(APIS)]
     failing = [api for api in apis if api.errors.before]
     errors = [(api.title, names_in_code(api.errors.before), names_in_code(api.errors.after)) for api in failing]
+    lasting = [(api.title, names_in_code(api.errors.abortable), names_in_code(api.errors.final)) for api in failing]
     return page(
         "Requests",
         _REQUESTS,
@@ -24,6 +28,9 @@ def render() -> str:
         "## Generated errors",
         _ERRORS,
         table(("Request", "Without an effect", "After its effect"), errors),
+        "## Abortable and final errors",
+        _LASTING,
+        table(("Request", "Abortable", "Final"), lasting),
     )
 
 

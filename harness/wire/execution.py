@@ -15,6 +15,7 @@ from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
+from fencepost.harness.wire.broker.census import Census
 from fencepost.harness.wire.broker.failures import wrong_field
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.listener import listen
@@ -81,6 +82,8 @@ class WireExecution(Execution):
         max_idle_us = 1000 * int(self.context.properties["connections.max.idle.ms"])
         faults = cluster.protocol_faults = ProtocolFaults(cluster, max_idle_us)
         self.gateway = Gateway(self.context, self._operations, faults)
+        self.census = Census(cluster)
+        self.gateway.observers.append(self.census)
         self.hosts = [
             ApplicationHost(
                 node_id=client.node_id,

@@ -15,6 +15,7 @@ from fencepost.harness.wire.broker.denials import Denials
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import Session, SharedContext, Step
+from fencepost.harness.wire.broker.subjects import subjects_of
 from fencepost.harness.wire.codec.reader import MalformedError, Message, Reader, UnsupportedRequestError
 from fencepost.harness.wire.codec.schemas import request_title
 from fencepost.harness.wire.codec.writer import response_frame
@@ -24,7 +25,7 @@ from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.kernel.connection import Connection
-from fencepost.nemesis.core.events import EXITED
+from fencepost.nemesis.core.events import EXITED, SENDING
 
 #: What a client may send before it has logged in.
 LOGIN_REQUESTS = frozenset({"api_versions", "sasl_handshake", "sasl_authenticate"})
@@ -181,8 +182,7 @@ class Gateway:
             if len(unread) < end:
                 return
             frame = self._decoded(connection.session, bytes(unread[_LENGTH_BYTES:end]))
-            if not connection.is_held and COMMITS in frame.api.records and connection.host.scheduler.probes is not None:
-                report_point(connection.stream, "sending-commit", [frame.message.group_id])
+            if not connection.is_held and _report_sending(connection, frame):
                 connection.is_held = True
                 connection.host.schedule(0, self.receive, connection.session.number, b"")
                 return
@@ -205,7 +205,8 @@ class Gateway:
             title = request_title(header.api_key) or "a request that Kafka does not have"
             raise UnsupportedRequestError(f"{title} (API {header.api_key}) is not supported")
         if header.version in frame.api.versions:
-            return frame(session, header, reader.request(frame.api.name, header.version))
+            request = reader.request(frame.api.name, header.version)
+            return frame(session, header, request, subjects_of(frame.api.title, request, self._context))
         if header.api_key == API_VERSIONS:
             return frame(session, header._replace(version=0), Message(is_unsupported=True))
         raise UnsupportedRequestError(
@@ -258,3 +259,15 @@ class Gateway:
             for observer in self.observers:
                 observer.abandon(connection.session)
             self.hang_up(connection.session.number)
+
+
+def _report_sending(connection: ClientConnection, frame: RequestFrame) -> bool:
+    """Report that a request is about to leave. Return whether a fault may be waiting for that."""
+    probes = connection.host.scheduler.probes
+    if probes is None or frame.is_own:
+        return False
+    report_point(connection.stream, "sending", frame.names)
+    if COMMITS in frame.api.records:
+        report_point(connection.stream, "sending-commit", [frame.message.group_id])
+        return True
+    return probes.has(SENDING) or any(probes.has(f"{SENDING}:{name}") for name in frame.names)

@@ -43,6 +43,10 @@ class Probes:
         """Report an observation that the node has recorded."""
         self._hook(self.observations[name], node_id, None, None)
 
+    def has(self, point: str) -> bool:
+        """Return whether this point is one of those that are reported."""
+        return point in self._points
+
     def reached(self, point: str, node_id: int, peer: int, socket: Socket | None) -> None:
         """Report a point that a higher layer defines."""
         if point in self._points:

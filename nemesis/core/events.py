@@ -12,7 +12,7 @@ FAULT_BEGAN, FAULT_ENDED = "fault:began", "fault:ended"
 #: What the requests of a real application make a broker do. `here` is the broker, and `peer` the application's host.
 #: With a topic, a group or a transactional id at its end, as in `application:fetched:orders`, a point counts only that.
 APPLICATION = "application:"
-EXITED = f"{APPLICATION}exited"
+EXITED, SENDING, ANSWERED = f"{APPLICATION}exited", f"{APPLICATION}sending", f"{APPLICATION}answered"
 APPLICATION_POINTS = {
     "producing": "a leader has a batch of the application, and appends it in the same step",
     "acknowledged": "a leader has sent the acknowledgement of a batch, which has not arrived yet",
@@ -26,6 +26,8 @@ APPLICATION_POINTS = {
     "committed": "a coordinator has sent the acknowledgement of committed offsets",
     "ending-transaction": "a coordinator has begun to commit or abort a transaction",
     "ended-transaction": "a coordinator has sent the acknowledgement of a transaction's end",
+    "sending": "a request is about to leave the application's host; name it as in `sending:Produce:orders`",
+    "answered": "a broker has sent a response, which has not arrived yet; name its request as in `answered:JoinGroup`",
     "exited": "the process of an instance has ended after the SIGTERM of a `shutdown`",
 }
 

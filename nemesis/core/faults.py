@@ -123,6 +123,8 @@ class Fault:
     times: int | None = None
     applied: bool | None = None
     realistic: bool | None = None
+    subject: str | None = None
+    peers: Sequence[int] | None = None
 
     def __post_init__(
         self,

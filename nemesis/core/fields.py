@@ -54,7 +54,7 @@ def _is_target(value: Any) -> bool:
     return isinstance(value, dict) and check_target(value) is None
 
 
-def _are_brokers(value: Any) -> bool:
+def _are_nodes(value: Any) -> bool:
     return (
         isinstance(value, list)
         and bool(value)
@@ -120,7 +120,7 @@ FIELDS: dict[str, Field] = {
     "wiped": Field("true or false", lambda value: isinstance(value, bool), "the data is lost", (True,)),
     "replicas": Field(
         "a list of different brokers' ids",
-        _are_brokers,
+        _are_nodes,
         "such as `[2, 1]`; the first is the preferred leader",
         ([1, 2], [2, 1]),
     ),
@@ -173,5 +173,12 @@ FIELDS: dict[str, Field] = {
         "fail only requests that Kafka could answer so, with the error that their version has",
         (True,),
     ),
+    "subject": Field(
+        "the name of a topic or a group",
+        lambda value: isinstance(value, str) and bool(value),
+        "hit only the requests for it; EndTxn has `commit` and `abort`, and FindCoordinator also `transaction`",
+        ("orders",),
+    ),
+    "peers": Field("a list of different node ids", _are_nodes, "hit only the requests from these hosts", ([1001],)),
     "remains": Field("true", lambda value: value is True, "the fault lasts to the end of the run", (True,)),
 }

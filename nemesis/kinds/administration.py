@@ -118,6 +118,34 @@ class CreateTopic(AdministrationKind):
 
 
 @kind
+class AddPartition(AdministrationKind):
+    """Adds a partition to `topic`. The partition stays; the duration is the time that clients get to notice it.
+
+    Stands for: an operator who scales a topic (kafka-topics --alter).
+    """
+
+    name = "add-partition"
+    needs = ("topic",)
+    only_if_named = True
+    description = "operators asked for another partition of {topic}"
+
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"topic": rng.choice(OPERATORS_TOPICS)}
+
+    def operation(self, injection: Injection) -> dict[str, Any] | str:
+        topic, present = injection.fault.topic, 0
+        while injection.cluster.replicas_of(f"{topic}-{present}"):
+            present += 1
+        if not present:
+            return f"no running broker knows {topic}"
+        return {"f": "create-partitions", "key": topic, "count": present + 1}
+
+    def refusal(self, fields: Mapping[str, Any]) -> str | None:
+        is_internal = fields["topic"] in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
+        return f"topic: {fields['topic']} has a fixed size; name another topic" if is_internal else None
+
+
+@kind
 class DeleteTopic(AdministrationKind):
     """Deletes `topic`. Internal topics are refused, although Kafka allows it: no rule could distinguish lost
     offsets or transactions from deleted ones.

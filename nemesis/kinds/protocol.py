@@ -70,7 +70,7 @@ class Fail(ProtocolKind):
 
     name = "fail"
     needs = ("request", "error")
-    may = ("times", "applied", "realistic")
+    may = ("times", "applied", "realistic", "subject", "peers")
     unmet = "no {request} came that could get the error"
     description = "{nodes} answered {request} with {error}"
 

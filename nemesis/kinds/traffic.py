@@ -8,7 +8,7 @@ unread in a socket until after the second.
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
-from fencepost.nemesis.core.events import SENT
+from fencepost.nemesis.core.events import ANSWERED, SENT
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Trigger
 from fencepost.nemesis.core.targets import RandomSource
@@ -143,7 +143,7 @@ class Hold(OthersKind):
 
 @kind
 class HoldMessage(Kind):
-    """At a `sent:` point: holds that message, and all behind it on its connection. Other connections work.
+    """At a `sent:` or `application:answered` point: holds that message, and all behind it on that one connection.
 
     Stands for: a stuck network thread or proxy, or lost packets of one connection.
     """
@@ -155,7 +155,7 @@ class HoldMessage(Kind):
     description = "one {message} of {nodes} to {others} was held"
 
     def trigger_refusal(self, trigger: Trigger | None) -> str | None:
-        if trigger is not None and trigger.point.startswith(SENT) and not trigger.delay_us:
+        if trigger is not None and trigger.point.startswith((SENT, ANSWERED)) and not trigger.delay_us:
             return None
         return f'{self.name} needs a message without a delay, such as "at_point": {{"point": "sent:ProduceRequest"}}'
 
@@ -166,7 +166,8 @@ class HoldMessage(Kind):
         if sender != injection.target or receiver is None:
             injection.skip(f"node {injection.target} did not send the message")
         elif injection.cluster.hold_socket(socket):
-            message = injection.fault.at_point.point.removeprefix(SENT)
+            point = injection.fault.at_point.point
+            message = point.removeprefix(SENT) if point.startswith(SENT) else "response"
             injection.record([injection.target], [(injection.target, receiver)], message=message)
         else:
             injection.skip("the connection is held already, or broken")

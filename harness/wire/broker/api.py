@@ -72,27 +72,47 @@ class Change(NamedTuple):
 Recorded = Sent | Received | Change
 
 
-def _always(request: Message, version: int, error: str) -> str:
+class Asked(NamedTuple):
+    """A request that a fault is about to give an error.
+
+    mode: that of the cluster, which stands for a release (`RELEASES`).
+    is_applied: the request takes effect first.
+    """
+
+    request: Message
+    version: int
+    mode: str
+    is_applied: bool
+
+
+def _always(asked: Asked, error: str) -> str:
     return error
 
 
 class Errors(NamedTuple):
-    """The errors that Kafka can give a valid request because of a passing condition. Only these are generated.
+    """The errors that Kafka can give a valid request, the likeliest of each class first.
 
-    before: those that leave nothing behind.
-    after: those that it can give when the request has had its effect.
-    as_sent: gets a request, its version and one of them. It returns the error that Kafka would send for that, or None
-        if this request cannot get it.
+    before: those of a passing condition that leave nothing behind. Random schedules have only these and the next.
+    after: those of a passing condition that it can give when the request has had its effect.
+    as_sent: returns the error that Kafka would send in place of a listed one, or None if this request cannot get it.
+    abortable: those after which a client must abort its transaction, or join its group again.
+    final: those against which no retry helps.
     """
 
     before: tuple[str, ...] = ()
     after: tuple[str, ...] = ()
-    as_sent: Callable[[Message, int, str], str | None] = _always
+    as_sent: Callable[[Asked, str], str | None] = _always
+    abortable: tuple[str, ...] = ()
+    final: tuple[str, ...] = ()
 
 
 #: A coordinator has moved or is loading. If it moves during a write, the write may still be committed.
 MOVED = (protocol_errors.NOT_COORDINATOR, protocol_errors.COORDINATOR_NOT_AVAILABLE)
 OF_COORDINATOR = (*MOVED, protocol_errors.COORDINATOR_LOAD_IN_PROGRESS)
+#: An operator has removed an ACL.
+TOPIC_DENIED = (protocol_errors.TOPIC_AUTHORIZATION_FAILED,)
+GROUP_DENIED = (protocol_errors.GROUP_AUTHORIZATION_FAILED,)
+TRANSACTION_DENIED = (protocol_errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,)
 _NO_ERRORS = Errors()
 
 
@@ -125,12 +145,21 @@ APIS: dict[int, Api] = {}
 
 @dataclass(slots=True, eq=False)
 class RequestFrame:
-    """A decoded request."""
+    """A decoded request.
+
+    subjects: what it is about; see `subjects_of`.
+    """
 
     api: ClassVar[Api]
     session: Session
     header: Header
     message: Message
+    subjects: Sequence[str] = ()
+
+    @property
+    def names(self) -> list[str]:
+        """How a point names it: `Produce`, and `Produce:orders` for each subject."""
+        return [self.api.title, *(f"{self.api.title}:{subject}" for subject in self.subjects)]
 
     @property
     def is_own(self) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
-from fencepost.harness.wire.broker.api import RESPONSE_FRAMES, RequestFrame
+from fencepost.harness.wire.broker.api import RESPONSE_FRAMES, Asked, RequestFrame
 from fencepost.harness.wire.broker.failures import is_applied, with_error
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
@@ -19,7 +19,7 @@ from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.transport import TO_CLIENT
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.metadata.records import CLUSTER_NAME
-from fencepost.model.protocol import consumer_group, data, group, transaction
+from fencepost.model.protocol import consumer_group, data, errors, group, transaction
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.nemesis.core.events import APPLICATION
 from fencepost.nemesis.kinds.protocol import ActiveFault, Fail, Throttle
@@ -41,6 +41,7 @@ _RESPONSES: dict[type, Callable[[str], Any]] = {
     transaction.AddPartitionsToTxnRequest: transaction.AddPartitionsToTxnResponse,
     transaction.EndTxnRequest: transaction.EndTxnResponse,
 }
+_BEFORE_REPLICATION = (errors.REQUEST_TIMED_OUT, errors.NOT_LEADER_OR_FOLLOWER)
 _MAX_THROTTLE_MS = (1 << 31) - 1
 _METADATA_CHECK_US, _METADATA_WAIT_US = 1_000, 1_000_000
 
@@ -54,6 +55,12 @@ class Refusal(NamedTuple):
     error: str | None
     message: str | None = None
     records: tuple[int, ...] = ()
+
+
+class _Failure(NamedTuple):
+    cause: ActiveFault
+    error: str
+    is_applied: bool
 
 
 def error_values(response: Any) -> Values:
@@ -89,8 +96,8 @@ class Call:
         self.request, self.version = frame.message, frame.header.version
         self.principal = frame.session.principal
         self.points: dict[str, Iterable[str]] = {}
-        #: The error that a fault has given this request, by whether it takes effect first.
-        self._injected: dict[bool, str] = {}
+        #: The error that a fault has given this request.
+        self._failure: _Failure | None = None
         self._throttle_us: int | None = None
         self._has_asked = False
 
@@ -109,18 +116,36 @@ class Call:
 
     # --- faults of the protocol ---------------------------------------------------------------------------------------
 
-    def injected_error(self, applied: bool = False) -> str | None:
-        """Return the error that a `fail` fault gives this request, before or after its effect. The caller sends it."""
+    def injected_error(self, applied: bool = False, topic: str | None = None) -> str | None:
+        """Return the error that a `fail` fault gives this request, before or after its effect. The caller sends it.
+
+        topic: that of the part which is being answered, if the request has a part for each partition.
+        """
+        if (failure := self._failure_for(applied, topic)) is None:
+            return None
+        if self._failure is None:
+            self._failure = failure
+            failure.cause.meet()
+        return failure.error
+
+    def fails_unreplicated(self, topic: str | None) -> bool:
+        """Return whether a write is to get an error that Kafka sends while the followers may still lack it."""
+        failure = self._failure_for(True, topic)
+        return failure is not None and failure.error in _BEFORE_REPLICATION
+
+    def _failure_for(self, applied: bool, topic: str | None) -> _Failure | None:
+        for failure in [self._failure] if self._failure else self._due_failures():
+            if failure.is_applied == applied and (topic is None or failure.cause.fault.subject in (None, topic)):
+                return failure
+        return None
+
+    def _due_failures(self) -> Iterator[_Failure]:
         api = self.frame.api
-        if not self._injected:
-            for one in self._hitting(Fail.name):
-                error = one.fault.error or ""
-                sent = api.errors.as_sent(self.request, self.version, error) if one.fault.realistic else error
-                if sent is not None and is_applied(one.fault, api) == applied:
-                    self._injected[applied] = sent
-                    one.meet()
-                    break
-        return self._injected.get(applied)
+        for one in self._hitting(Fail.name):
+            asked = Asked(self.request, self.version, self.context.mode, is_applied(one.fault, api))
+            error = one.fault.error or ""
+            if sent := api.errors.as_sent(asked, error) if one.fault.realistic else error:
+                yield _Failure(one, sent, asked.is_applied)
 
     def throttle(self, is_exempt: bool = False) -> int:
         """Return for how many microseconds a fault throttles the connection after this request. It is decided once."""
@@ -134,7 +159,10 @@ class Call:
         return self._throttle_us
 
     def _hitting(self, kind: str) -> Iterator[ActiveFault]:
-        return self.faults.hitting(self.frame.session, kind, self.frame.api.title)
+        for one in self.faults.hitting(self.frame.session, kind, self.frame.api.title):
+            fault = one.fault
+            if fault.subject in (None, *self.frame.subjects) and (not fault.peers or self.reply.peer in fault.peers):
+                yield one
 
     def _with_faults(self, values: dict[str, Any]) -> dict[str, Any]:
         """Add the throttle time, and the error of a request that is answered without the model."""
@@ -155,6 +183,7 @@ class Call:
         self.frame.session.active_us = self.node.now_us
         for name, subjects in self.points.items():
             self.report(name, subjects)
+        self.report("answered", self.frame.names)
         self.end()
 
     def respond_after_metadata(self, changes: Mapping[Any, Any], /, **values: Any) -> None:
@@ -221,7 +250,7 @@ class Call:
         if isinstance(request, Refusal):
             return request
         self._has_asked = True
-        error = self.injected_error()
+        error = self.injected_error(topic=getattr(request, "topic", None))
         return None if error is None else _RESPONSES.get(type(request), Refusal)(error)
 
     def admin_request(self, operation: str, /, **arguments: Any) -> AdminRequest:
@@ -273,7 +302,9 @@ class _InnerReply(Reply):
         gathering, call = self._gathering, self._gathering.call
         if self._change is not None:
             call.operations.end_change(self._change, response)
-        if response.error is None and (error := call.injected_error(applied=True)):
+        topic = getattr(self._key, "topic", None)
+        is_cut_short = response.error == errors.REQUEST_TIMED_OUT and call.fails_unreplicated(topic)
+        if (response.error is None or is_cut_short) and (error := call.injected_error(applied=True, topic=topic)):
             response = type(response)(error)
         gathering.responses[self._key] = response
         gathering.missing -= 1

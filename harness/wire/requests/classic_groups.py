@@ -3,7 +3,16 @@
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.api import MOVED, OF_COORDINATOR, Described, Errors, Received, Sent, api
+from fencepost.harness.wire.broker.api import (
+    GROUP_DENIED,
+    MOVED,
+    OF_COORDINATOR,
+    Described,
+    Errors,
+    Received,
+    Sent,
+    api,
+)
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.consumer_protocol import (
@@ -30,9 +39,9 @@ from fencepost.model.protocol.group import (
 
 #: The first versions of JoinGroup with MEMBER_ID_REQUIRED (KIP-394), and with `skip_assignment` (KIP-814).
 _MEMBER_ID_VERSION, _SKIP_ASSIGNMENT_VERSION = 4, 9
-GROUP_ERRORS = Errors(before=OF_COORDINATOR)
+GROUP_ERRORS = Errors(before=OF_COORDINATOR, final=GROUP_DENIED)
 #: A coordinator that loads answers Heartbeat without an error, and SyncGroup with REBALANCE_IN_PROGRESS.
-_MOVED = Errors(before=MOVED)
+_MOVED = Errors(before=MOVED, abortable=(errors.REBALANCE_IN_PROGRESS, errors.ILLEGAL_GENERATION), final=GROUP_DENIED)
 
 
 def _member(request: Message) -> tuple[str, str, str | None]:

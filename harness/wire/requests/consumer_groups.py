@@ -2,7 +2,13 @@
 
 from collections.abc import Iterator
 
-from fencepost.harness.wire.broker.api import Described, Received, Sent, api
+from fencepost.harness.wire.broker.api import (
+    MOVED,
+    Described,
+    Received,
+    Sent,
+    api,
+)
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.consumer_protocol import indexes_by_topic
@@ -32,9 +38,10 @@ def _leaves(request: Message, _: SharedContext) -> list[Described]:
 
 
 _RECORDS = (Sent("app-join", _joins), Sent("app-leave", _leaves), Received("app-assignment", assignments))
+_ERRORS = GROUP_ERRORS._replace(after=MOVED, abortable=(errors.FENCED_MEMBER_EPOCH,))
 
 
-@api(68, "ConsumerGroupHeartbeat", versions=(0, 1), records=_RECORDS, needs_kraft=True, errors=GROUP_ERRORS)
+@api(68, "ConsumerGroupHeartbeat", versions=(0, 1), records=_RECORDS, needs_kraft=True, errors=_ERRORS)
 def handle_heartbeat(call: Call) -> None:
     """Join, leave, or report the member's state. From version 1 the client makes its member id (KIP-1082)."""
     request = call.request

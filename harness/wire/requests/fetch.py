@@ -9,7 +9,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Described, Errors, Received, api
+from fencepost.harness.wire.broker.api import (
+    TOPIC_DENIED,
+    Asked,
+    Described,
+    Errors,
+    Received,
+    api,
+)
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.partitions import (
     OF_LEADER,
@@ -69,17 +76,23 @@ def _waits(_: Message, response: Values) -> Iterator[Described]:
             yield key, {"offset": partition["_offset"]}
 
 
-def _as_sent(request: Message, version: int, error: str) -> str | None:
+def _as_sent(asked: Asked, error: str) -> str | None:
+    request = asked.request
+    epochs = [one.get("current_leader_epoch", -1) for topic in request.topics for one in topic.partitions]
     if error == errors.UNKNOWN_TOPIC_OR_PARTITION:
         return unknown_topic_error(request.topics)
     if error == errors.UNKNOWN_LEADER_EPOCH:  # the client knows an election that the broker has not seen yet
-        epochs = [one.get("current_leader_epoch", -1) for topic in request.topics for one in topic.partitions]
         return error if min(epochs, default=-1) > 0 else None
-    return error if version >= _STORAGE_VERSION else errors.NOT_LEADER_OR_FOLLOWER
+    if error == errors.FENCED_LEADER_EPOCH:
+        return error if min(epochs, default=-1) >= 0 else None
+    is_unknown = error == errors.KAFKA_STORAGE_ERROR and asked.version < _STORAGE_VERSION
+    return errors.NOT_LEADER_OR_FOLLOWER if is_unknown else error
 
 
 _RECORDS = (Received("app-fetch", _reads), Received("app-wait", _waits))
-_ERRORS = Errors(before=(*OF_LEADER, errors.UNKNOWN_LEADER_EPOCH), as_sent=_as_sent)
+_ERRORS = Errors(
+    before=(*OF_LEADER, errors.UNKNOWN_LEADER_EPOCH, errors.FENCED_LEADER_EPOCH), as_sent=_as_sent, final=TOPIC_DENIED
+)
 
 
 @api(1, "Fetch", versions=(4, 18), records=_RECORDS, errors=_ERRORS, offered_up_to={"zk": 17})

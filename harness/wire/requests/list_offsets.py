@@ -4,7 +4,7 @@ from collections import Counter
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Errors, api
+from fencepost.harness.wire.broker.api import TOPIC_DENIED, Asked, Errors, api
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS, OF_LEADER, Named, by_topic, lookup_error, named
 from fencepost.harness.wire.codec import batches
@@ -28,13 +28,13 @@ _SINCE = {LATEST: 1, EARLIEST: 1, MAX_TIMESTAMP: 7, _EARLIEST_LOCAL: 8, _LATEST_
 _NOT_AVAILABLE_VERSION = 5
 
 
-def _as_sent(request: Message, _: int, error: str) -> str | None:
+def _as_sent(asked: Asked, error: str) -> str | None:
     """A new leader withholds only the latest offset (KIP-207)."""
-    are_latest = all(one.timestamp == LATEST for topic in request.topics for one in topic.partitions)
+    are_latest = all(one.timestamp == LATEST for topic in asked.request.topics for one in topic.partitions)
     return error if are_latest or error != errors.OFFSET_NOT_AVAILABLE else None
 
 
-_ERRORS = Errors(before=(*OF_LEADER, errors.OFFSET_NOT_AVAILABLE), as_sent=_as_sent)
+_ERRORS = Errors(before=(*OF_LEADER, errors.OFFSET_NOT_AVAILABLE), as_sent=_as_sent, final=TOPIC_DENIED)
 
 
 @api(2, "ListOffsets", versions=(1, 11), records=[], errors=_ERRORS, offered_up_to={"kraft": 10, "zk": 9})
@@ -83,7 +83,7 @@ def _offset(call: Call, partition: Named, wanted: Message) -> Values:
     return {"offset": header.base_offset + header.last_offset_delta + 1, "leader_epoch": response.leader_epoch}
 
 
-@api(23, "OffsetForLeaderEpoch", versions=(2, 4), records=[], errors=Errors(before=OF_LEADER))
+@api(23, "OffsetForLeaderEpoch", versions=(2, 4), records=[], errors=Errors(before=OF_LEADER, final=TOPIC_DENIED))
 def handle_leader_epoch(call: Call) -> None:
     """Respond with the end offset of an epoch in each partition."""
     requests: dict[Named, OffsetsForLeaderEpochRequest | Refusal] = {}

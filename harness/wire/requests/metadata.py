@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Errors, api
+from fencepost.harness.wire.broker.api import GROUP_DENIED, TOPIC_DENIED, Asked, Errors, api
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS
 from fencepost.harness.wire.broker.shared import CLUSTER_ID
@@ -23,7 +23,7 @@ _TOPIC_ID_VERSION = 12
 _MAX_DESCRIBED_PARTITIONS = 2000
 
 
-_ERRORS = Errors(before=(errors.LEADER_NOT_AVAILABLE,))
+_ERRORS = Errors(before=(errors.LEADER_NOT_AVAILABLE,), final=TOPIC_DENIED)
 _MOST_MISSING = 100
 
 
@@ -185,7 +185,15 @@ def _with_elr(call: Call, topic: str, partition: Values) -> Values:
     return {**partition, **elr, "error_code": None}
 
 
-@api(10, "FindCoordinator", versions=(0, 6), records=[], errors=Errors(before=(errors.COORDINATOR_NOT_AVAILABLE,)))
+def _as_sent(asked: Asked, error: str) -> str:
+    is_of_transaction = error in GROUP_DENIED and asked.request.get("key_type") == _TRANSACTION
+    return errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED if is_of_transaction else error
+
+
+_LOOKUP_ERRORS = Errors(before=(errors.COORDINATOR_NOT_AVAILABLE,), as_sent=_as_sent, final=GROUP_DENIED)
+
+
+@api(10, "FindCoordinator", versions=(0, 6), records=[], errors=_LOOKUP_ERRORS)
 def handle_find_coordinator(call: Call) -> None:
     """Respond with the coordinator of each key. Before version 4 there is one key."""
     request, key_type = call.request, call.request.get("key_type", _GROUP)

@@ -4,8 +4,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from fencepost.harness.wire.broker.api import (
+    GROUP_DENIED,
     MOVED,
     OF_COORDINATOR,
+    Asked,
     Change,
     Described,
     Errors,
@@ -71,8 +73,31 @@ def _commit_outcome(value: Values, response: Values) -> Outcome:
     return Outcome(FAIL if is_failed else INFO, next(iter(refused.values())))
 
 
+def _as_sent(asked: Asked, error: str) -> str | None:
+    request = asked.request
+    if error == errors.REQUEST_TIMED_OUT:  # the coordinator of Kafka 4 maps it
+        return error if asked.mode == "zk" else errors.COORDINATOR_NOT_AVAILABLE
+    if error == errors.ILLEGAL_GENERATION:  # a consumer that chooses its own partitions has none
+        return error if request.get("member_id") else None
+    if error == errors.UNSTABLE_OFFSET_COMMIT:
+        return error if request.get("require_stable") else None
+    return error
+
+
 COMMITS = Sent("app-commit", _commits, _commit_outcome)
-COMMIT_ERRORS = Errors(before=OF_COORDINATOR, after=MOVED)
+COMMIT_ERRORS = Errors(
+    before=OF_COORDINATOR,
+    after=(*MOVED, errors.REQUEST_TIMED_OUT),
+    as_sent=_as_sent,
+    abortable=(errors.ILLEGAL_GENERATION,),
+    final=GROUP_DENIED,
+)
+#: Kafka avoids COORDINATOR_NOT_AVAILABLE here, because it is fatal for Java clients before 3.9.
+_FETCH_ERRORS = Errors(
+    before=(errors.COORDINATOR_LOAD_IN_PROGRESS, errors.NOT_COORDINATOR, errors.UNSTABLE_OFFSET_COMMIT),
+    as_sent=_as_sent,
+    final=GROUP_DENIED,
+)
 #: Topic ids came with Kafka 4.2.
 _WITHOUT_IDS = {"kraft": 9, "zk": 9}
 
@@ -150,7 +175,7 @@ def _reads(_: Message, response: Values) -> Iterator[Described]:
     "OffsetFetch",
     versions=(1, 10),
     records=[Received("app-fetch-offsets", _reads)],
-    errors=Errors(before=OF_COORDINATOR),
+    errors=_FETCH_ERRORS,
     offered_up_to=_WITHOUT_IDS,
 )
 def handle_fetch(call: Call) -> None:
@@ -176,7 +201,7 @@ def _respond_fetch(
 
 
 def _fetched(call: Call, response: OffsetFetchResponse, asked: list[Named] | None) -> Values:
-    error = None if response.unstable else response.error
+    error = None if response.error == errors.UNSTABLE_OFFSET_COMMIT else response.error
     if error is not None and call.version >= _GROUP_ERROR_VERSION:
         return {"error_code": error, "topics": []}
     found = {key: position for position, (key, _) in enumerate(response.offsets)}
@@ -187,7 +212,8 @@ def _fetched(call: Call, response: OffsetFetchResponse, asked: list[Named] | Non
 
     def values_of(partition: Named, _: None) -> Values:
         position = found.get(partition.key)
-        unstable = errors.UNSTABLE_OFFSET_COMMIT if partition.key in response.unstable else None
+        # The error of a fault names no partition, and stands for all.
+        unstable = response.error if partition.key in response.unstable or not response.unstable else None
         own_error = error or (errors.UNKNOWN_TOPIC_ID if partition.is_unknown_id else unstable)
         if own_error is not None or position is None:
             return {"error_code": own_error, "committed_offset": -1, "metadata": ""}

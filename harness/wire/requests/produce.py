@@ -6,7 +6,16 @@ Not modelled: a topic's compression.type. A batch keeps the codec of its produce
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Described, Errors, Outcome, Sent, api
+from fencepost.harness.wire.broker.api import (
+    TOPIC_DENIED,
+    TRANSACTION_DENIED,
+    Asked,
+    Described,
+    Errors,
+    Outcome,
+    Sent,
+    api,
+)
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.operations import FENCED
 from fencepost.harness.wire.broker.partitions import (
@@ -80,18 +89,27 @@ def _outcome(value: Values, response: Values) -> Outcome:
     return outcome
 
 
-def _as_sent(request: Message, version: int, error: str) -> str | None:
+def _as_sent(asked: Asked, error: str) -> str | None:
+    request, version = asked.request, asked.version
+    if asked.is_applied or error == errors.NOT_ENOUGH_REPLICAS:  # only acks=all waits for the followers
+        return error if request.acks == -1 else None
+    if error == errors.CONCURRENT_TRANSACTIONS:  # in protocol 2 the write adds its partition to the transaction
+        return error if request.transactional_id and version >= _TRANSACTION_2_VERSION else None
+    if error in TRANSACTION_DENIED:
+        return error if request.transactional_id else None
     if error == errors.UNKNOWN_TOPIC_OR_PARTITION:
         return unknown_topic_error(request.topic_data)
     if error == errors.KAFKA_STORAGE_ERROR:
         return error if version >= _STORAGE_VERSION else errors.NOT_LEADER_OR_FOLLOWER
-    return error if request.acks == -1 or error == errors.NOT_LEADER_OR_FOLLOWER else None
+    return error
 
 
 _ERRORS = Errors(
-    before=(*OF_LEADER, errors.NOT_ENOUGH_REPLICAS),
+    before=(*OF_LEADER, errors.NOT_ENOUGH_REPLICAS, errors.CONCURRENT_TRANSACTIONS),
     after=(errors.NOT_ENOUGH_REPLICAS_AFTER_APPEND, errors.REQUEST_TIMED_OUT, errors.NOT_LEADER_OR_FOLLOWER),
     as_sent=_as_sent,
+    abortable=(*TOPIC_DENIED, _TOO_LARGE),
+    final=(*TOPIC_DENIED, _TOO_LARGE, *TRANSACTION_DENIED),
 )
 
 
@@ -139,7 +157,7 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
         partition=partition.key[1],
         values=(),
         acks=request.acks or 1,
-        timeout_us=max(0, request.timeout) * 1000,
+        timeout_us=0 if call.fails_unreplicated(partition.topic) else max(0, request.timeout) * 1000,
         principal=call.principal,
         producer_id=max(-1, header.producer_id),
         producer_epoch=header.producer_epoch,

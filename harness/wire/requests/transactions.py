@@ -6,7 +6,19 @@ The model uses the errors of the newest versions. Old versions get the errors th
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.api import MOVED, OF_COORDINATOR, Described, Errors, Outcome, Sent, api
+from fencepost.harness.wire.broker.api import (
+    GROUP_DENIED,
+    MOVED,
+    OF_COORDINATOR,
+    TOPIC_DENIED,
+    TRANSACTION_DENIED,
+    Asked,
+    Described,
+    Errors,
+    Outcome,
+    Sent,
+    api,
+)
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.operations import FENCED
 from fencepost.harness.wire.broker.partitions import Named, by_topic
@@ -31,12 +43,20 @@ _FENCED_VERSIONS = {"init_producer_id": 4, "add_partitions_to_txn": 2, "add_offs
 _TRANSACTION_2_VERSION = 5
 
 
-def _as_sent(request: Message, _: int, error: str) -> str | None:
+def _as_sent(asked: Asked, error: str) -> str | None:
     """A producer without a transactional id has no coordinator. A broker may have run out of producer ids."""
-    return error if request.get("transactional_id", "") is not None else errors.COORDINATOR_LOAD_IN_PROGRESS
+    if asked.request.get("transactional_id", "") is not None:
+        return error
+    if error in TRANSACTION_DENIED:
+        return errors.CLUSTER_AUTHORIZATION_FAILED
+    return None if asked.is_applied else errors.COORDINATOR_LOAD_IN_PROGRESS
 
 
-_ERRORS = Errors(before=(*OF_COORDINATOR, errors.CONCURRENT_TRANSACTIONS), after=MOVED, as_sent=_as_sent)
+_INIT_ERRORS = Errors(
+    before=(*OF_COORDINATOR, errors.CONCURRENT_TRANSACTIONS), after=MOVED, as_sent=_as_sent, final=TRANSACTION_DENIED
+)
+_ERRORS = _INIT_ERRORS._replace(final=(errors.PRODUCER_FENCED, *TRANSACTION_DENIED))
+_COMMIT_ERRORS = COMMIT_ERRORS._replace(abortable=(*GROUP_DENIED, errors.ILLEGAL_GENERATION), final=TRANSACTION_DENIED)
 
 
 def _error(call: Call, error: str | None) -> str | None:
@@ -68,7 +88,13 @@ def _init_outcome(value: Values, response: Values) -> Outcome:
     return Outcome(OK, None, {"producer": [response["producer_id"], response["producer_epoch"]]})
 
 
-@api(22, "InitProducerId", versions=(0, 5), records=[Sent("app-init-producer", _inits, _init_outcome)], errors=_ERRORS)
+@api(
+    22,
+    "InitProducerId",
+    versions=(0, 5),
+    records=[Sent("app-init-producer", _inits, _init_outcome)],
+    errors=_INIT_ERRORS,
+)
 def handle_init_producer_id(call: Call) -> None:
     """Respond with a producer id and epoch."""
     request = call.request
@@ -86,7 +112,7 @@ def _respond_producer(call: Call, response: Any) -> None:
     call.respond(error_code=error, producer_id=response.producer_id, producer_epoch=response.producer_epoch)
 
 
-@api(24, "AddPartitionsToTxn", versions=(0, 3), records=[], errors=_ERRORS)
+@api(24, "AddPartitionsToTxn", versions=(0, 3), records=[], errors=_ERRORS._replace(abortable=TOPIC_DENIED))
 def handle_add_partitions(call: Call) -> None:
     """Add partitions to a transaction. Only brokers use the versions from 4."""
     request = call.request
@@ -107,7 +133,7 @@ def _respond_add_partitions(
     call.respond(results_by_topic_v3_and_below=topics)
 
 
-@api(25, "AddOffsetsToTxn", versions=(0, 4), records=[], errors=_ERRORS)
+@api(25, "AddOffsetsToTxn", versions=(0, 4), records=[], errors=_ERRORS._replace(abortable=GROUP_DENIED))
 def handle_add_offsets(call: Call) -> None:
     """Add a group's partition of __consumer_offsets to a transaction."""
     add = AddOffsetsToTxnRequest(*_producer(call.request), call.request.group_id, call.principal)
@@ -143,7 +169,7 @@ def _respond_end(call: Call, response: Any) -> None:
     _respond_producer(call, response)
 
 
-@api(28, "TxnOffsetCommit", versions=(0, 5), records=[COMMITS], errors=COMMIT_ERRORS, offered_up_to={"zk": 4})
+@api(28, "TxnOffsetCommit", versions=(0, 5), records=[COMMITS], errors=_COMMIT_ERRORS, offered_up_to={"zk": 4})
 def handle_offset_commit(call: Call) -> None:
     """Commit offsets as a part of a transaction."""
     request, commit = call.request, Commit(call)

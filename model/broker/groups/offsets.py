@@ -224,7 +224,7 @@ class GroupOffsets(GroupLoader):
             tuple(metadata),
         )
         if request.confirm_leadership and not unstable and not self.begin_confirmation(shard):
-            reply.send(OffsetFetchResponse(errors.COORDINATOR_NOT_AVAILABLE, (), shard.epoch))
+            reply.send(OffsetFetchResponse(errors.NOT_COORDINATOR, (), shard.epoch))
             return
         if request.require_stable and self.is_unstable(shard):
             timeout_us = self._config.offsets_commit_timeout_us
@@ -252,7 +252,7 @@ class GroupOffsets(GroupLoader):
         for fetch in shard.fetches:
             if fetch.reply is reply:
                 shard.fetches.remove(fetch)
-                reply.send(OffsetFetchResponse(errors.COORDINATOR_NOT_AVAILABLE, (), shard.epoch))
+                reply.send(OffsetFetchResponse(errors.NOT_COORDINATOR, (), shard.epoch))
                 return
 
     def on_unloaded(self, shard: GroupPartition) -> None:

@@ -19,6 +19,8 @@ from fencepost.harness.debugger.checkpoints import deep_recursion
 from fencepost.harness.schedules.schedule_file import asked
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.wire.broker.census import Sender
+from fencepost.harness.wire.error_cases import ErrorClass, error_cases, possible_cases
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.generated_faults import PROTOCOL_KINDS, kafka_errors, protocol_faults
 from fencepost.harness.wire.requests import APIS
@@ -90,6 +92,67 @@ def test_a_realistic_fault_gives_only_errors_that_the_request_can_get() -> None:
     assert (produce(connection, acks=1), produce(connection)) == (None, "NOT_ENOUGH_REPLICAS")
     connection = one_broker("fail Produce with KAFKA_STORAGE_ERROR realistic=true").connect()
     assert (produce(connection, version=3), produce(connection)) == ("NOT_LEADER_OR_FOLLOWER", "KAFKA_STORAGE_ERROR")
+
+
+def test_only_a_write_that_waits_for_followers_fails_after_its_append() -> None:
+    connection = one_broker("fail Produce with NOT_LEADER_OR_FOLLOWER applied=true realistic=true").connect()
+    assert (produce(connection, acks=1), produce(connection)) == (None, "NOT_LEADER_OR_FOLLOWER")
+
+
+def test_a_write_that_times_out_may_not_be_replicated() -> None:
+    cluster = WireCluster()
+    connection = cluster.connect(cluster.leader())
+    inject(cluster, "fail Produce with REQUEST_TIMED_OUT times=1", "pause follower orders-0 for 500ms")
+    assert (produce(connection), written(cluster)) == ("REQUEST_TIMED_OUT", 0)
+    cluster.run_for(1_000_000)
+    assert written(cluster) == len(cluster.events("fail")) == 1
+
+
+def test_unstable_offsets_are_an_error_of_the_partitions_of_a_stable_fetch() -> None:
+    connection = one_broker("fail OffsetFetch with UNSTABLE_OFFSET_COMMIT realistic=true").connect()
+    for is_stable, error in ((False, None), (True, "UNSTABLE_OFFSET_COMMIT")):
+        topics = [{"name": "orders", "partition_indexes": [0]}]
+        response = connection.ask("offset_fetch", 7, group_id="g", topics=topics, require_stable=is_stable)
+        assert (response["error_code"], response["topics"][0]["partitions"][0]["error_code"]) == (None, error)
+
+
+def test_a_fault_hits_only_its_subject_and_its_peers() -> None:
+    cluster = one_broker("fail Produce with KAFKA_STORAGE_ERROR subject=invoices")
+    host, fault = (
+        cluster.execution.hosts[0].node_id,
+        typed_fault("fail Produce with NOT_ENOUGH_REPLICAS subject=orders"),
+    )
+    for peer, error in ((host + 1, None), (host, "NOT_ENOUGH_REPLICAS")):
+        cluster.execution.inject([fault | {"peers": [peer]}])
+        assert produce(cluster.connect()) == error
+
+
+@pytest.mark.parametrize(("point", "batches"), [("sending", 0), ("answered", 1)])
+def test_a_kill_comes_before_or_after_any_request(point: str, batches: int) -> None:
+    cluster, when = one_broker(), {"point": f"application:{point}:Produce:orders"}
+    cluster.execution.inject([{"kind": "kill", "at_point": when, "target": "peer", "duration": "1s"}])
+    connection = cluster.connect()
+    connection.send(request_frame("produce", 11, **produced(("orders", None), batch())))
+    cluster.run_for(100_000)
+    assert (connection.receive(1000), written(cluster)) == (None, batches)
+
+
+def test_each_declared_case_is_a_fault_and_a_request_gets_those_that_fit_it() -> None:
+    cluster = one_broker()
+    produce(cluster.connect(), acks=1)
+    cases = possible_cases(cluster.execution.census.tallies[Sender(0, "Produce", "orders")].last, "kraft")
+    assert {(one.error_class, one.is_applied) for one in cases} == {
+        (ErrorClass.RETRIABLE, False),
+        (ErrorClass.FINAL, False),
+    }
+    declared = [case for api in APIS.values() for case in error_cases(api)]
+    cluster.execution.inject([case.fault() | {"at": "0s", "duration": "1s"} for case in declared])
+
+
+def test_a_partition_is_added() -> None:
+    cluster = one_broker("add-partition topic=orders for 1s")
+    cluster.run_for(1_000_000)
+    assert cluster.execution.newest_leader("orders-1") == 1
 
 
 def test_every_request_of_the_exchanges_can_fail() -> None:

@@ -153,7 +153,7 @@ def test_a_fetch_that_cannot_become_stable_times_out() -> None:
     broker.commit_offset(6)
     waiting = broker.fetch_offset()
     broker.run(CONFIG.offsets_commit_timeout_us)
-    assert waiting.error == errors.COORDINATOR_NOT_AVAILABLE
+    assert waiting.error == errors.NOT_COORDINATOR
     broker.log.commit()
     assert len(waiting.sent) == 1
 

@@ -1,0 +1,26 @@
+"""Finds what a request is about, so that a fault can choose it: its topics, its groups, or its purpose."""
+
+from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.codec.reader import Message
+
+
+def subjects_of(title: str, request: Message, context: SharedContext) -> list[str]:
+    """Return the subjects of a request. A transactional id is none, because it differs from instance to instance."""
+    match title:
+        case "Produce":
+            names = [context.name_in(topic) for topic in request.topic_data]
+        case "Fetch" | "ListOffsets" | "OffsetForLeaderEpoch":
+            names = [topic.get("topic") or context.name_in(topic) for topic in request.topics]
+        case "AddPartitionsToTxn":
+            names = [topic.name for topic in request.v3_and_below_topics]
+        case "OffsetFetch":
+            names = [group.group_id for group in request.get("groups", (request,))]
+        case "FindCoordinator" if request.get("key_type"):
+            names = ["transaction"]
+        case "FindCoordinator":
+            names = request.get("coordinator_keys", [request.get("key")])
+        case "EndTxn":
+            names = ["commit" if request.committed else "abort"]
+        case _:
+            names = [request.get("group_id")]
+    return list(dict.fromkeys(filter(None, names)))

@@ -1,0 +1,59 @@
+"""The pairs of request and error that Kafka can produce, from the declarations of the requests."""
+
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from fencepost.harness.wire.broker.api import Api, Asked, RequestFrame
+from fencepost.nemesis.kinds.protocol import Fail
+
+
+class ErrorClass(StrEnum):
+    """What an error asks of a client."""
+
+    #: The same request may succeed later.
+    RETRIABLE = "retriable"
+    #: The work in hand is void: the transaction must be aborted, or the group joined again.
+    ABORTABLE = "abortable"
+    #: No retry helps until somebody changes something, such as an ACL.
+    FINAL = "final"
+
+
+class ErrorCase(NamedTuple):
+    """One error that Kafka can give a request.
+
+    request: its title, such as `Produce`.
+    is_applied: the request takes effect first.
+    """
+
+    request: str
+    error: str
+    error_class: ErrorClass
+    is_applied: bool = False
+
+    def fault(self) -> dict[str, Any]:
+        """Return its fault as a schedule has it, without a time and a duration."""
+        fields = {"request": self.request, "error": self.error, "applied": self.is_applied}
+        return {"kind": Fail.name, **fields, "realistic": True}
+
+
+def error_cases(api: Api) -> list[ErrorCase]:
+    """Return all cases of a request. In each class the likeliest comes first."""
+    return [
+        *(ErrorCase(api.title, error, ErrorClass.RETRIABLE) for error in api.errors.before),
+        *(ErrorCase(api.title, error, ErrorClass.RETRIABLE, is_applied=True) for error in api.errors.after),
+        *(ErrorCase(api.title, error, ErrorClass.ABORTABLE) for error in api.errors.abortable),
+        *(ErrorCase(api.title, error, ErrorClass.FINAL) for error in api.errors.final),
+    ]
+
+
+def possible_cases(frame: RequestFrame, mode: str) -> list[ErrorCase]:
+    """Return the cases that this request can meet, with its version and its fields."""
+    errors, request = frame.api.errors, frame.message
+    # An error of both classes is abortable in a transaction, and final outside one.
+    unfit = ErrorClass.FINAL if request.get("transactional_id") else ErrorClass.ABORTABLE
+    return [
+        case
+        for case in error_cases(frame.api)
+        if errors.as_sent(Asked(request, frame.header.version, mode, case.is_applied), case.error)
+        and not (case.error_class is unfit and case.error in errors.abortable and case.error in errors.final)
+    ]
