@@ -21,9 +21,11 @@ class EpochKind(StrEnum):
     BROKER = "broker epoch"
     LEADER = "leader epoch"
     COORDINATOR = "coordinator epoch"
+    PRODUCER = "producer epoch"
+    GENERATION = "generation"
 
 
-#: Epochs of one scope can be compared. The second part is the partition or the broker's id, if the kind has one.
+#: Epochs of one scope can be compared. The second part is the subject, such as a partition or a broker's id.
 #: A broker's own epoch has no id.
 Scope = tuple[EpochKind, str]
 QUORUM: Scope = (EpochKind.QUORUM, "")
@@ -59,6 +61,15 @@ class Seen(NamedTuple):
     epoch: int
     event: int | None = None
     topic_id: str | None = None
+
+    @property
+    def events(self) -> list[int]:
+        """The events that show it."""
+        return [] if self.event is None else [self.event]
+
+    def fences(self, epoch: int) -> bool:
+        """Whether it is newer than that epoch. A negative epoch was not sent."""
+        return self.epoch > epoch >= 0
 
 
 class SeenEpochs:

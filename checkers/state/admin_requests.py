@@ -2,23 +2,33 @@
 
 A response ends only its own attempt. Example: a client sends a deletion to broker 1, gets no response, and succeeds
 through broker 3. Broker 1 still has the first attempt, and can delete the next topic of that name with it.
+
+Each attempt deletes at most one topic. A broker that forwards a request again makes one more attempt.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.checkers.core.rule import KRAFT
 from fencepost.checkers.state.metadata_view import Election, MetadataView, Removal
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
-from fencepost.histories.vocabulary import DeleteTopic, ElectLeader, MetadataApplied
+from fencepost.histories.header import Header
+from fencepost.histories.vocabulary import DeleteTopic, ElectLeader, ForwardUnanswered, MetadataApplied
 
 
 @dataclass(slots=True)
 class AdminRequest:
-    """An administrator's request, or one attempt at it.
+    """An administrator's request, or the attempts that are left of one.
 
-    invoked, completed: event indexes. An open request has no `completed` or `outcome`.
-    topic_id: the topic that it has acted on, if that is known.
-    is_leftover: it is an unanswered attempt of a request that has succeeded otherwise. It can delete one topic.
+    invoked: the index of its invocation.
+    invoked_us: the time of that.
+    completed: the index of its completion; None while it is open.
+    outcome: the type of that.
+    topic_id: the topic that its response names.
+    is_leftover: it stands for the unanswered attempts of a request that has succeeded otherwise.
+    attempts: how many of the client's attempts had no definite answer.
+    resends: how often a broker may have forwarded one of them again.
+    removed: the ids of the topics whose removal it explains.
     """
 
     invoked: int
@@ -27,12 +37,17 @@ class AdminRequest:
     outcome: str | None = None
     topic_id: str | None = None
     is_leftover: bool = False
+    attempts: int = 0
+    resends: int = 0
+    removed: list[str] = field(default_factory=list)
 
 
 class AdminRequests(Consumer):
     """The administrators' requests: unclean elections by partition, and deletions by topic."""
 
-    def __init__(self, view: MetadataView) -> None:
+    def __init__(self, header: Header, view: MetadataView) -> None:
+        #: Earlier releases do not record resends, and in ZooKeeper one deletion mark can outlast its topic.
+        self._has_all_attempts = header.mode == KRAFT and ForwardUnanswered.F in (header.observations or ())
         self._view = view
         self._open: dict[int, AdminRequest] = {}
         self._elections: dict[str, list[AdminRequest]] = {}
@@ -45,23 +60,37 @@ class AdminRequests(Consumer):
         if event.type != INVOKE:
             if (request := self._open.pop(event.process, None)) is not None:
                 request.completed, request.outcome, request.topic_id = event.index, event.type, event.topic_id
-                for _ in range(event.open_attempts):
-                    requests[event.key].append(replace(request, outcome=INFO, topic_id=None, is_leftover=True))
+                request.attempts = event.open_attempts
+                if event.type == OK and request.attempts:
+                    leftover = replace(request, outcome=INFO, topic_id=None, is_leftover=True, removed=[])
+                    requests[event.key].append(leftover)
         elif isinstance(event, DeleteTopic) or event.election_type.lower() == "unclean":
             request = self._open[event.process] = AdminRequest(event.index, event.time_us)
             requests.setdefault(event.key, []).append(request)
 
     @handles()
-    def _use_leftovers(self, event: MetadataApplied) -> None:
-        """Assign a removal that no other request explains to one leftover attempt, which then explains no other."""
+    def _on_resend(self, event: ForwardUnanswered) -> None:
+        if event.operation == DeleteTopic.F:
+            for request in self._deletions.get(event.key or "", ()):
+                request.resends += 1
+
+    @handles()
+    def _use_attempts(self, event: MetadataApplied) -> None:
+        """Assign each removal to one attempt, which then explains no other."""
         view = self._view
         for _, kind, fields in view.new_records:
             if kind == "RemoveTopicRecord" and (topic_id := fields["topic_id"]) in view.created:
                 request = self.deletion(
                     view.name_of(topic_id), topic_id, view.created[topic_id], view.removed[topic_id]
                 )
-                if request is not None and request.is_leftover:
-                    request.topic_id = topic_id
+                if request is not None and topic_id not in request.removed:
+                    request.removed.append(topic_id)
+
+    def _is_used_up(self, request: AdminRequest, topic_id: str) -> bool:
+        """Whether each attempt of an indeterminate request has deleted another topic than this one."""
+        is_counted = request.is_leftover or (request.outcome == INFO and self._has_all_attempts)
+        has_none_left = len(request.removed) >= request.attempts + request.resends
+        return is_counted and has_none_left and topic_id not in request.removed
 
     def unclean_election(self, key: str, election: Election) -> tuple[AdminRequest | None, AdminRequest | None]:
         """Return the request behind an unclean election as (certain, None), or as (None, indeterminate or None)."""
@@ -82,8 +111,8 @@ class AdminRequests(Consumer):
         The response may have the id of a later topic with the same name: the client retried after a lost response, and
         so deleted both topics.
         """
-        for request in sorted(self._deletions.get(topic, ()), key=lambda one: one.is_leftover):
-            if request.outcome == FAIL or request.invoked > removal.event:
+        for request in sorted(self._deletions.get(topic, ()), key=lambda one: (one.is_leftover, one.outcome == INFO)):
+            if request.outcome == FAIL or request.invoked > removal.event or self._is_used_up(request, topic_id):
                 continue
             was_open = request.completed is None or removal.event < request.completed
             if request.topic_id is not None and request.topic_id != topic_id and not was_open:
@@ -99,6 +128,7 @@ class AdminRequests(Consumer):
             request
             for request in self.deletions(topic)
             if (not topic_id or request.topic_id in (None, topic_id))  # a real cluster's history has no metadata
+            and not (topic_id and self._is_used_up(request, topic_id))
             and not (request.outcome == OK and request.completed is not None and request.completed < created)
         ]
 

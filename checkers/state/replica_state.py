@@ -39,7 +39,7 @@ class ReplicaState(Consumer):
         #: If so, a voter whose disk was replaced no longer votes.
         self._voters_can_change = voters_can_change
         self.view = view
-        self.requests = AdminRequests(view)
+        self.requests = AdminRequests(header, view)
         self.causes = LossCauses(self.view, self.requests, voters)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}

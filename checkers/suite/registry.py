@@ -36,6 +36,7 @@ from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
 from fencepost.checkers.kafka.metadata.broker_process import BrokerProcess
+from fencepost.checkers.kafka.metadata.client_epochs import ClientEpochs
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
 from fencepost.checkers.kafka.metadata.entries import MetadataEntries
 from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
@@ -183,6 +184,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Promises,
     Decisions,
     Timeouts,
+    ClientEpochs,
     Disruptions,
     ClientLosses,
     ClientWrites,

@@ -46,6 +46,16 @@ class RequestUnanswered(Observation, f="request-unanswered", section=Section.PRO
     timed_out_us: int
 
 
+class ForwardUnanswered(Observation, f="forward-unanswered", section=Section.PROCESSES, key="topic"):
+    """A broker forwarded an administrator's request, and the attempt ended without saying whether it took effect.
+
+    The broker sends it again while its time limit allows. operation is the client's, such as `delete-topic`.
+    """
+
+    operation: str
+    controller: int
+
+
 class StaleObeyed(Observation, f="stale-obeyed", section=Section.PROCESSES, key="partition"):
     """The transport saw the node obey a message with an older epoch than one that it had adopted.
 

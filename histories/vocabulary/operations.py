@@ -24,14 +24,14 @@ class KafkaOperation(Operation, section=Section.OPERATIONS):
 
     @property
     def open_attempts(self) -> int:
-        """How many attempts of a successful operation can still take effect. Earlier releases have only `repeated`."""
+        """How many attempts can take effect after this completion. Earlier releases have only `repeated`."""
         value = self.value or {}
-        return int(value.get("unanswered", 1 if value.get("repeated") else 0))
+        return int(value.get("unanswered", 1 if self.type == INFO or value.get("repeated") else 0))
 
     @property
     def may_act_later(self) -> bool:
         """Whether an attempt can take effect after this completion."""
-        return self.type == INFO or self.open_attempts > 0
+        return self.open_attempts > 0
 
 
 class KeyedOperation(KafkaOperation):

@@ -18,6 +18,7 @@ from typing import Any, Protocol
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest
 
 
 class RequestChannel(Protocol):
@@ -88,11 +89,18 @@ class ControllerChannel:
         if response is not None and response.error != errors.NOT_CONTROLLER:
             pending.callback(response, *pending.context)
             return
+        if isinstance(pending.request, EnvelopeRequest):
+            self._observe_unanswered(pending.request.request, controller_id)
         if self._controller_id == controller_id:
             self._controller_id = None
         same = self._locator.leader_id == controller_id
         # A broker's reconnect.backoff.ms is half of its backoff for an unknown controller.
         self._node.schedule(self._backoff_us // 2 if same else 0, self._send, pending)
+
+    def _observe_unanswered(self, request: AdminRequest, controller_id: int) -> None:
+        """NOT_CONTROLLER is no answer either: a controller also says so if it resigns with the write pending."""
+        value = {"operation": request.operation, "controller": controller_id}
+        self._node.observe("forward-unanswered", request.arguments.get("name"), value)
 
 
 class NoRetryChannel:

@@ -213,6 +213,8 @@ class ClientProcess(Node):
             return
         if type_ == OK and operation.open_attempts and operation.f not in READS:
             whole = {**whole, "unanswered": operation.open_attempts}
+        elif type_ == INFO and operation.open_attempts and operation.in_doubt > 1:
+            whole = {**whole, "unanswered": operation.in_doubt}
         self._open = None
         self._recorder.client(
             self.scheduler.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs or None

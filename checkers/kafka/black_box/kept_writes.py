@@ -138,7 +138,7 @@ class KeptWrites(BaseChecker):
         if unread:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
             self.gap(f"a write was not read back at the end: {_describe(unread[0])}{more}")
-        for sentence in self._balance.settle(self.claim_of(READABLE), lambda key: topic_of(key) in deleted):
+        for sentence in self._balance.settle(self.claim_of(READABLE), lambda key, _: topic_of(key) in deleted):
             self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
 

@@ -75,10 +75,11 @@ class ConsistentRead(BaseChecker):
             ]
             if not places:
                 if self.is_applicable:
+                    elsewhere = ", ".join(f"offset {entry.offset} of {log.name}" for log, entry in written)
                     self.report(
                         CONSISTENT,
                         f"Client process {event.process} read {record} at offset {offset} of "
-                        f"{key}, but no replica ever wrote it there",
+                        f"{key}, but no replica ever wrote it there" + (f", only at {elsewhere}" if elsewhere else ""),
                         event,
                         key=key,
                     )

@@ -13,7 +13,7 @@ offset. The first fetch of an epoch shows which offset the coordinator loaded.
 The coordinator's `offset-commit-accepted` events resolve an indeterminate commit. If it was never accepted, it is left
 out. If it was accepted, it may or may not be visible. A note counts both cases.
 
-*CommittedOffsetLinearizable.* An offset may disappear with a tombstone, or if a client asked to delete its topic. A
+*CommittedOffsetLinearizable.* An offset may disappear only with a tombstone, also if its topic is deleted. A
 fetch without `requireStable` may be stale until the high watermark covers what the coordinator loaded. Offsets in
 ZooKeeper or in transactions have rules of their own.
 
@@ -38,7 +38,7 @@ from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.policy.causes import RESUMED_EPOCH
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
@@ -123,7 +123,6 @@ class ClientOffsets(BaseChecker):
         self._accepted: dict[tuple[str, int], dict[int, _Accepted]] = {}
         self._joins: dict[tuple[str, int], list[ev.GroupGeneration]] = {}
         self._fetched: dict[tuple[str, int], list[_Fetch]] = {}
-        self._deletions: dict[str, list[Event]] = {}
         self._tombstones: dict[tuple[str, int], list[ev.Tombstone]] = {}
         #: The events after which a consumer group may be a classic one, with other generations.
         self._conversions: dict[tuple[str, int], list[Event]] = {}
@@ -170,17 +169,13 @@ class ClientOffsets(BaseChecker):
                 )
 
     @handles()
-    def _on_operation(self, event: ev.CommitOffsets | ev.OffsetFetch | ev.DeleteTopic) -> None:
+    def _on_operation(self, event: ev.CommitOffsets | ev.OffsetFetch) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
-            if isinstance(event, ev.DeleteTopic):
-                self._deletions.setdefault(event.key, []).append(event)
             return
         if (invocation := self._open.pop(event.process, None)) is None:
             return
         match invocation, event:
-            case ev.DeleteTopic(), _ if event.type == FAIL:
-                self._deletions[event.key].remove(invocation)
             case ev.CommitOffsets(), ev.CommitOffsets():
                 accepted = self._accepted.get(_where(event), {}).get(event.record_offset)
                 if event.type == OK and accepted is not None:
@@ -223,11 +218,11 @@ class ClientOffsets(BaseChecker):
             operations = _commits(commits, partition) + fetched
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
-                for event in (
-                    *self._deletions.get(topic_of(partition), ()),
-                    *self._tombstones_of(group, epoch, partition),
-                )
+                for event in self._tombstones_of(group, epoch, partition)
             ]
+            if ev.OffsetDeleted.F not in (self.header.observations or ()):  # an earlier release has not recorded them
+                requests = self.state.requests.deletions(topic_of(partition))
+                operations += [Operation(request.invoked_us, None, "forget", None) for request in requests]
             for _, counterexample in linearizable(operations, _MODEL).counterexamples:
                 self._report(OFFSETS, group, epoch, f"commits and fetches of {partition}", counterexample, end)
 

@@ -234,11 +234,12 @@ class ConsumerGroupStates(BaseChecker):
             or (leader is not None and leader.high_watermark >= event.end_offset)
         ):
             return
+        instead = "it did not lead it" if leader is None else f"its high watermark was {leader.high_watermark}"
         self.report(
             DECIDED,
             f"At {seconds(event.time_us)} coordinator {event.node} sent member {event.member} of group "
             f"{event.key} epoch {event.member_epoch}, but {event.partition} was not committed up "
-            f"to offset {event.end_offset}",
+            f"to offset {event.end_offset}: {instead}",
             event,
         )
 

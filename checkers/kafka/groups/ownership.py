@@ -120,12 +120,25 @@ class Ownership(ConsumerChecker):
                 if other is not consumer and partition in other.owned and not self._is_void(other):
                     self._check_gain(partition, event, consumer, other)
 
+    def _may_differ(self, topic: str, earlier: ev.ConsumerRebalanced, later: ev.ConsumerRebalanced) -> bool:
+        """Whether two assignments may mean different topics of one name.
+
+        A classic member is not told the id. It is the one that the coordinator had in that member's epoch.
+        """
+        if not self.state.requests.deletions(topic):
+            return False
+        ids = {gain.topic_ids.get(topic) for gain in (earlier, later)}
+        if None not in ids:
+            return len(ids) > 1
+        first_epoch = min(earlier.generation, later.generation)
+        changes = self.state.timeline.all(ev.ConsumerGroupChanged, key=later.key)
+        ids.update(one.topics[topic][0] for one in changes if one.group_epoch >= first_epoch and topic in one.topics)
+        return len(ids - {None}) > 1 or self.state.may_be_deleted(topic, earlier.index)
+
     def _check_gain(self, partition: str, gain: ev.ConsumerRebalanced, consumer: Consumer, other: Consumer) -> None:
-        topic = topic_of(partition)
-        ids = [event.topic_ids.get(topic) for event in (gain, other.owned[partition])]
         in_consumer_group = [self._is_in_consumer_group(one) for one in (consumer, other)]
-        may_differ = any(in_consumer_group) and (None in ids or ids[0] != ids[1])  # a classic group knows only names
-        if may_differ and self.state.ledger.requests.deletions(topic):
+        # A classic group knows only names.
+        if any(in_consumer_group) and self._may_differ(topic_of(partition), other.owned[partition], gain):
             self.skip(DOUBLE_OWNER, DELETED_TOPIC)
         elif all(in_consumer_group) or (not any(in_consumer_group) and consumer.generation == other.generation):
             self._report_double(partition, gain, other, gain, other.owned[partition].index)

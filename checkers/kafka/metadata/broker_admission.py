@@ -94,7 +94,8 @@ class BrokerAdmission(BaseChecker):
             self.report(
                 CAUGHT_UP,
                 f"At {seconds(event.time_us)} controller {event.node} {action} broker {event.broker}, "
-                f"although broker {behind[0]} had not reported that it has applied offset {event.awaited_offset}",
+                f"although broker {behind[0]} had reported offset {dict(event.reported)[behind[0]]} as applied, "
+                f"and not {event.awaited_offset}",
                 event,
                 node=behind[0],
             )

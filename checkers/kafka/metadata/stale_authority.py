@@ -25,12 +25,12 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
-from fencepost.histories.seen_epochs import QUORUM, Adoption, EpochKind, Forgetting, Scope, SeenEpochs, adopted_by
+from fencepost.histories.seen_epochs import QUORUM, Adoption, EpochKind, Forgetting, Scope, Seen, SeenEpochs, adopted_by
 
 STALE_AUTHORITY = Rule(
     "NoStaleAuthority",
     "No node or store changes its state on the authority of an older epoch than one that it has seen.",
-    "KIP-320, KIP-380, KIP-595, Zab",
+    "KIP-98, KIP-320, KIP-380, KIP-595, Zab",
 )
 
 
@@ -61,7 +61,7 @@ class StaleAuthority(BaseChecker):
             f"At {seconds(event.time_us)} node {event.node} {effect} the {event.message} of node {event.from_} with "
             f"{event.kind} {event.message_epoch}{about}, although it had seen {event.kind} {event.seen_epoch}",
             event,
-            _listed(event.seen_in),
+            Seen(event.seen_epoch, event.seen_in).events,
         )
 
     def _is_admitted(self, obeyed: ev.StaleObeyed) -> bool:
@@ -104,20 +104,18 @@ class StaleAuthority(BaseChecker):
     def _compare(self, event: ev.Observation, scope: Scope, epoch: int) -> None:
         self.compared(STALE_AUTHORITY)
         seen = self._epochs.newest[event.node].get(scope)
-        if seen is not None and seen.epoch > epoch >= 0 and self.is_new(event.node, scope, seen):
-            kind, subject = scope
-            about = f" of {subject}" if subject else ""
-            self.report(
-                STALE_AUTHORITY,
-                f"At {seconds(event.time_us)} node {event.node} changed its state ({event.f}) in {kind} "
-                f"{epoch}{about}, although it had seen {kind} {seen.epoch}",
-                event,
-                _listed(seen.event),
-            )
+        if seen is not None and seen.fences(epoch) and self.is_new(event.node, scope, seen):
+            self.report(STALE_AUTHORITY, stale_change(event, scope, epoch, seen), event, seen.events)
 
 
-def _listed(index: int | None) -> list[int]:
-    return [] if index is None else [index]
+def stale_change(event: ev.Observation, scope: Scope, epoch: int, seen: Seen) -> str:
+    """Return the message for a change of state in an older epoch than the node has seen."""
+    kind, subject = scope
+    about = f" of {subject}" if subject else ""
+    return (
+        f"At {seconds(event.time_us)} node {event.node} changed its state ({event.f}) in {kind} "
+        f"{epoch}{about}, although it had seen {kind} {seen.epoch}"
+    )
 
 
 def _admitted(report: ev.Observation, obeyed: ev.StaleObeyed) -> tuple[int | None, int | None] | None:

@@ -19,9 +19,11 @@ from fencepost.histories.header import Header
 class _Commit(NamedTuple):
     """An acknowledged commit.
 
+    invoked: the index of its invocation.
     answer: the index of its `ok`.
     """
 
+    invoked: int
     answer: int
     group: str
     partitions: tuple[str, ...]
@@ -42,7 +44,7 @@ class CommitBalance:
         """Take a commit that must be accounted for."""
         offsets = invocation.offsets if answer.offsets is None else answer.offsets
         if offsets:
-            self._commits.append(_Commit(answer.index, answer.key, tuple(offsets)))
+            self._commits.append(_Commit(invocation.index, answer.index, answer.key, tuple(offsets)))
 
     def compared(self, group: str, partition: str, invocation: Event) -> None:
         """Note that the offset which a read returned was compared with the commits. Only a final read counts."""
@@ -57,15 +59,17 @@ class CommitBalance:
         if self._losses.get(answer) != Count.LOST:
             self._losses[answer] = Count.EXPECTED_LOSSES if is_expected else Count.LOST
 
-    def settle(self, claim: Claim, is_deleted: Callable[[str], bool]) -> Iterator[str]:
+    def settle(self, claim: Claim, is_deleted: Callable[[str, int], bool]) -> Iterator[str]:
         """Count each commit that is accounted for, and yield a sentence for each group that has others.
 
-        is_deleted: whether a client asked to delete a partition's topic.
+        is_deleted: whether a partition's topic may have been deleted since the event with that index.
         """
         unexplained: dict[str, str] = {}
         for commit in self._commits:
             reasons = {
-                partition: DELETED_TOPIC if is_deleted(partition) else self._why_unread(commit, partition)
+                partition: DELETED_TOPIC
+                if is_deleted(partition, commit.invoked)
+                else self._why_unread(commit, partition)
                 for partition in commit.partitions
                 if self._compared.get((commit.group, partition), -1) < commit.answer
             }

@@ -286,9 +286,9 @@ class CommittedOffsets(Generations):
         fetched = f"Group {group} fetched its offset of {partition} and got {got} at {seconds(event.time_us)}{source}"
         if required is None:
             server = "server" if store == ZOOKEEPER else "coordinator"
-            self.report(
-                READABLE, f"{fetched}. No commit that this {server} could know had that offset", event, key=group
-            )
+            known = f"; they had {sorted({commit.offset for commit in possible})}" if possible else ""
+            message = f"{fetched}. No commit that this {server} could know had that offset{known}"
+            self.report(READABLE, message, event, key=group)
             return
         later = [commit.offset for commit in possible if commit is not required]
         others = f" (or one of the later commits {sorted(later)})" if later else ""
@@ -329,8 +329,10 @@ class CommittedOffsets(Generations):
         return bool(self.state.ledger.requests.deletions(topic_of(partition)))
 
     def finish(self) -> Result:
-        deletions = self.state.ledger.requests.deletions
-        for sentence in self._balance.settle(self.claim_of(READABLE), lambda key: bool(deletions(topic_of(key)))):
+        def is_deleted(partition: str, since: int) -> bool:
+            return self.state.may_be_deleted(topic_of(partition), since)
+
+        for sentence in self._balance.settle(self.claim_of(READABLE), is_deleted):
             self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
 

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.entries import REQUESTED
 from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
@@ -141,8 +141,24 @@ class OffsetDeletions(BaseChecker):
 
     def _is_requested(self, event: ev.OffsetDeleted) -> bool:
         if event.why == "topic":
-            return bool(self.state.ledger.requests.deletions(topic_of(event.of or "")))
+            return self._may_follow_deletion(event)
         return any(deletes(invocation, event.of) for invocation in self._requests.get(event.key, ()))
+
+    def _may_follow_deletion(self, event: ev.OffsetDeleted) -> bool:
+        """Whether the coordinator can have learnt of a deletion of the topic since the offset was committed.
+
+        Offsets are stored by name. In ZooKeeper mode a deletion is announced by name too, and can arrive at any time.
+        """
+        partition, timeline = event.of or "", self.state.timeline
+        if not self.state.requests.deletions(topic_of(partition)):
+            return False
+        commits = self._commits.get((event.key, partition))
+        if self.header.mode != KRAFT or not commits:
+            return True
+        applied = timeline.earlier(commits[-1].index, ev.MetadataApplied, node=event.node)
+        known_end = next((one.end_offset for one in applied if one.role == "broker"), 0)
+        unknown = (one.index for one in timeline.all(ev.MetadataApplied) if one.end_offset > known_end)
+        return self.state.may_be_deleted(topic_of(partition), next(unknown, event.index))
 
     @handles()
     def _on_replica_stopped(self, event: ev.ReplicaStopped) -> None:

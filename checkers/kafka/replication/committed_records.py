@@ -16,7 +16,8 @@ indeterminate request may arrive at any later time. ZooKeeper deletes by name, s
 removal of a later topic of a requested name is counted as not checked.
 
 *TopicLastsUntilDeleted.* If a client's retry has succeeded, each of its unanswered attempts can still delete one later
-topic of that name. That is an expected loss.
+topic of that name. That is an expected loss. In KRaft mode, an indeterminate request also deletes only one topic for
+each attempt of its client or of a broker.
 
 `state.loss_causes` finds the cause of any other loss.
 """

@@ -4,7 +4,7 @@ import pytest
 from checked_history import broken_rules, result_of
 from partition_history import KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
 
-from fencepost.checkers.kafka.offsets.deletions import OffsetDeletions
+from fencepost.checkers.kafka.offsets.deletions import REQUESTED, OffsetDeletions
 
 HOME = "__consumer_offsets-1"
 RETURNED = ["DeletedOffsetStaysDeleted"]
@@ -154,3 +154,15 @@ def test_the_deletion_of_a_topic_explains_only_its_own_tombstones():
     history.add("invoke", "delete-topic", process=0, key=TOPIC, value={})
     history.tombstone("offset-deleted", why="group")
     assert history.fetched(-1) == ["DeletionRequested"]
+
+
+@pytest.mark.parametrize("has_applied", [False, True])
+def test_the_deletion_of_an_earlier_topic_explains_a_tombstone_only_on_a_coordinator_that_lags(has_applied):
+    history = Committed()
+    history.recreates()
+    if has_applied:
+        applied = {"end_offset": history.offset, "digest": str(history.offset), "role": "broker"}
+        history.observe("metadata-applied", 1, None, applied, leader_epoch=1)
+    history.accepts()
+    history.tombstone("offset-deleted")
+    assert broken_rules(history.header, history.events, OffsetDeletions) == ([REQUESTED.name] if has_applied else [])

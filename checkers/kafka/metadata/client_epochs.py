@@ -1,0 +1,109 @@
+"""Checks fencing in general for the epochs that clients bring: producer epochs and generations.
+
+*NoStaleAuthority.* Whatever request caused it, a leader must not append a batch or a marker with an older producer
+epoch than its own log has, or a marker with an older coordinator epoch. A group's coordinator must not store offsets or
+an assignment of an older generation than it has given out. These comparisons begin again when the node rebuilds that
+state from its log; other rules check the rebuilt state. In the consumer protocol an old member epoch stays valid for
+the partitions that the member has kept (KIP-1251), so the rules of that protocol check its commits.
+"""
+
+from collections import defaultdict
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.metadata.stale_authority import STALE_AUTHORITY, stale_change
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
+from fencepost.histories.seen_epochs import EpochKind, Scope, Seen
+
+#: The newest epochs in one replica's log, or in one coordinator's group.
+_Epochs = dict[Scope, Seen]
+
+
+class ClientEpochs(BaseChecker):
+    """Compares each write with the epochs that the history shows its node to have."""
+
+    name = "client-epochs"
+    claim = ClaimKind.EPOCH_FENCING
+    rules = (STALE_AUTHORITY,)
+    due = MappingProxyType({STALE_AUTHORITY: ev.GroupAssignment})
+    views = (View.WHOLE,)
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: by node, partition and topic id
+        self._logs: dict[tuple[int, str, str], _Epochs] = defaultdict(dict)
+        #: by node, then by group and coordinator epoch
+        self._groups: dict[int, dict[tuple[str, int], _Epochs]] = defaultdict(dict)
+
+    # --- producers --------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_append(self, event: ev.LogAppend) -> None:
+        if event.producer is None:
+            return
+        producer, producer_epoch, _ = event.producer
+        written = {EpochKind.PRODUCER: producer_epoch}
+        if event.marker is not None:
+            written[EpochKind.COORDINATOR] = event.marker[1]
+        known = self._logs[event.node, event.key, event.topic_id]
+        for kind, epoch in written.items():
+            scope = _of_producer(kind, producer)
+            if event.role == "leader":  # a follower copies what its leader has accepted
+                self._compare(event, known, scope, epoch)
+            known[scope] = Seen(epoch, event.index)
+
+    @handles()
+    def _on_rebuilt(self, event: ev.LogOpened | ev.LogTruncate) -> None:
+        self._logs.pop((event.node, event.key, event.topic_id), None)
+
+    @handles()
+    def _on_expired(self, event: ev.ProducersExpired) -> None:
+        known = self._logs[event.node, event.key, event.topic_id]
+        for producer in event.producer_ids:
+            known.pop(_of_producer(EpochKind.PRODUCER, producer), None)
+            known.pop(_of_producer(EpochKind.COORDINATOR, producer), None)
+
+    # --- groups -----------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_generation(self, event: ev.GroupGeneration) -> None:
+        self._group(event)[EpochKind.GENERATION, event.key] = Seen(event.generation, event.index)
+
+    @handles()
+    def _on_stored(self, event: ev.GroupAssignment | ev.OffsetsAccepted) -> None:
+        if isinstance(event, ev.GroupAssignment) or event.protocol is None:
+            self._compare(event, self._group(event), (EpochKind.GENERATION, event.key), event.generation)
+
+    @handles()
+    def _on_changed(self, event: ev.ConsumerGroupChanged) -> None:
+        """The group is not classic. If it becomes so again, its generations go on from its epoch."""
+        self._group(event).pop((EpochKind.GENERATION, event.key), None)
+
+    @handles()
+    def _on_tombstone(self, event: ev.Tombstone) -> None:
+        if event.of is None:
+            self._group(event).clear()
+
+    @handles()
+    def _on_loaded(self, event: ev.CoordinatorLoaded) -> None:
+        """A restarted coordinator can load its groups again in the same epoch."""
+        for (_, coordinator_epoch), known in self._groups[event.node].items():
+            if coordinator_epoch == event.coordinator_epoch:
+                known.clear()
+
+    def _group(self, event: ev.GroupEvent | ev.OffsetsAccepted) -> _Epochs:
+        return self._groups[event.node].setdefault((event.key, event.coordinator_epoch), {})
+
+    def _compare(self, event: ev.Observation, known: _Epochs, scope: Scope, epoch: int) -> None:
+        self.compared(STALE_AUTHORITY)
+        seen = known.get(scope)
+        if seen is not None and seen.fences(epoch) and self.is_new(event.node, scope, seen):
+            self.report(STALE_AUTHORITY, stale_change(event, scope, epoch, seen), event, seen.events)
+
+
+def _of_producer(kind: EpochKind, producer: int) -> Scope:
+    return kind, f"producer {producer}"

@@ -1,0 +1,48 @@
+"""A write with an old producer epoch or generation is caught, even if the node reports nothing itself."""
+
+import pytest
+from checked_history import broken_rules
+from partition_history import KEY, PartitionHistory
+
+from fencepost.checkers.kafka.metadata.client_epochs import ClientEpochs
+
+STALE = ["NoStaleAuthority"]
+
+
+def _append(history, offset, producer, role="leader", **more):
+    batch = {"base_offset": offset, "records": [f"r{offset}"], "role": role, "producer": producer, **more}
+    history.about("log-append", 1, batch, leader_epoch=0)
+
+
+@pytest.mark.parametrize(("producer", "rules"), [([7, 1, 0], STALE), ([7, 2, 1], []), ([8, 1, 0], [])])
+def test_a_leader_obeys_the_producer_epoch_that_it_copied_as_a_follower(producer, rules):
+    history = PartitionHistory()
+    _append(history, 0, [7, 2, 0], "follower")
+    _append(history, 1, producer)
+    assert broken_rules(history.header, history.events, ClientEpochs) == rules
+
+
+@pytest.mark.parametrize(("expired", "rules"), [(7, []), (8, STALE)])
+def test_only_an_expired_producer_begins_again(expired, rules):
+    history = PartitionHistory()
+    _append(history, 0, [7, 2, 0])
+    history.about("producers-expired", 1, {"producer_ids": [expired]})
+    _append(history, 1, [7, 1, 0])
+    assert broken_rules(history.header, history.events, ClientEpochs) == rules
+
+
+@pytest.mark.parametrize(("coordinator_epoch", "rules"), [(3, STALE), (4, [])])
+def test_a_marker_of_a_replaced_coordinator(coordinator_epoch, rules):
+    history = PartitionHistory()
+    _append(history, 0, [7, 2, -1], marker=["COMMIT", 4])
+    _append(history, 1, [7, 2, -1], marker=["ABORT", coordinator_epoch])
+    assert broken_rules(history.header, history.events, ClientEpochs) == rules
+
+
+@pytest.mark.parametrize(("generation", "rules"), [(2, STALE), (3, []), (-1, [])])
+@pytest.mark.parametrize("write", ["offset-commit-accepted", "txn-offsets-accepted", "group-assignment"])
+def test_a_coordinator_stores_nothing_of_an_old_generation(write, generation, rules):
+    history = PartitionHistory()
+    history.observe("group-generation", 1, "g", {"members": {}, "leader": None}, coordinator_epoch=1, generation=3)
+    history.observe(write, 1, "g", {"offsets": {KEY: 1}}, coordinator_epoch=1, generation=generation)
+    assert broken_rules(history.header, history.events, ClientEpochs) == rules
