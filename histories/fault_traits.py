@@ -65,6 +65,8 @@ class Trait(Flag):
 
     #: Changes what brokers answer to real clients. It is injected when it first meets a request.
     MEETS_REQUESTS = auto()
+    #: Hits the calls of a real application to a dependency. It is injected when it first meets one.
+    MEETS_CALLS = auto()
 
     #: Cannot be injected into a real server from outside.
     SIMULATION_ONLY = auto()
@@ -144,6 +146,10 @@ TRAITS: dict[str, Trait] = {
     "stale-metadata": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
     "close-idle": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
     "expire-login": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
+    # Dependencies
+    "refuse-calls": Trait.MEETS_CALLS | Trait.SIMULATION_ONLY,
+    "slow-calls": Trait.MEETS_CALLS | Trait.SIMULATION_ONLY,
+    "lose-answers": Trait.MEETS_CALLS | Trait.SIMULATION_ONLY,
 }
 
 

@@ -36,6 +36,12 @@ _SENTENCES = {
     "stale-obeyed": "{who} obeyed the {message} of {from} with {kind} {message_epoch}, after epoch {seen_epoch}",
     "app-records": "the records of batch {batch} for {key} were hashed",
     **{f: "a driver printed a line" for f, kind in ev.OBSERVATIONS.items() if issubclass(kind, ev.DriverLine)},
+    "app-dependency-connect": "{who} connected to {key}",
+    "app-dependency-call": "{who} called {key}",
+    "app-dependency-answer": "{key} answered {who}",
+    "app-dependency-connect cut": "{who} could not connect to {key}",
+    "app-dependency-call cut": "a call of {who} did not reach {key}",
+    "app-dependency-answer cut": "{key} answered {who}, but the answer was lost",
     "app-log": "{who} ended with {key} up to offset {end_offset}",
     "consumer-group-changed": "{who} changed group {key}",
     "consumer-state": "{who} changed its membership of group {key}",
@@ -189,6 +195,8 @@ def _observation(event: Event, who: str, past: Past) -> str:
     kind, value = f"{event.f} refused" if event.error else event.f, {**fields_of(event)}
     with suppress(KeyError, TypeError):
         match event:
+            case ev.DependencyStep() if event.cut:
+                kind += " cut"
             case ev.MetadataWrite():
                 value.update(records=records_words(event.records))
             case ev.CheckedRequest() if "current_member_of_instance" in value:

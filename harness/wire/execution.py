@@ -23,6 +23,7 @@ from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.batches import ClientRecord, read_records
 from fencepost.harness.wire.contents import newest_leader, observe_contents, observe_deletions
+from fencepost.harness.wire.dependency_calls import DependencyCalls
 from fencepost.harness.wire.gateway import ApplicationHost, Gateway
 from fencepost.harness.wire.recording import INPUT_BYTES, Input, Kind, Recording
 from fencepost.harness.wire.spec import WireSpec
@@ -81,6 +82,7 @@ class WireExecution(Execution):
         self._operations = Operations(cluster.simulation, self.context, len(cluster.clients))
         max_idle_us = 1000 * int(self.context.properties["connections.max.idle.ms"])
         faults = cluster.protocol_faults = ProtocolFaults(cluster, max_idle_us)
+        self.dependency_calls = cluster.dependency_faults = DependencyCalls(cluster)
         self.gateway = Gateway(self.context, self._operations, faults)
         self.census = Census(cluster)
         self.gateway.observers.append(self.census)
@@ -181,6 +183,9 @@ class WireExecution(Execution):
                 )
         elif one.kind == Kind.EXITED:
             self._host(one.connection, self.cluster.brokers[0]).report_exit()
+        elif one.kind == Kind.DEPENDENCY:
+            step, instance, name = json.loads(one.data)
+            self.dependency_calls.take(step, self._host(instance, self.cluster.brokers[0]), name, one.connection)
         elif one.kind == Kind.FAULTS:
             self._add_faults(self._checked(json.loads(one.data)))
         elif one.kind == Kind.END_FAULTS:

@@ -55,12 +55,15 @@ class Kind(IntEnum):
     IDENTITY = 10
     #: The process of an instance has ended after SIGTERM. `connection` is the instance.
     EXITED = 11
+    #: A step on a connection to a dependency, without its content: [the `f` of its event, instance, dependency].
+    DEPENDENCY = 12
 
 
 _JSON_TYPES: dict[Kind, Any] = {
     Kind.OPEN: [int, int],
     Kind.ADDRESS: [int, int, str, int],
     Kind.CLOCK: int,
+    Kind.DEPENDENCY: [str, int, str],
     Kind.IDENTITY: [str, bool],
 }
 

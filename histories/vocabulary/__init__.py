@@ -8,6 +8,7 @@ which know nothing else. `docs/reference/history-format.md` is generated from it
 from fencepost.histories.vocabulary.brokers import *
 from fencepost.histories.vocabulary.controllers import *
 from fencepost.histories.vocabulary.declaration import *
+from fencepost.histories.vocabulary.dependencies import *
 from fencepost.histories.vocabulary.drivers import *
 from fencepost.histories.vocabulary.faults import *
 from fencepost.histories.vocabulary.groups import *

@@ -72,6 +72,7 @@ class SimulatedCluster(DiskFaults):
         self.servers: dict[int, Any] = {}
         #: Set if real clients connect; see `nemesis.core.cluster.ProtocolFaults`.
         self.protocol_faults: Any = None
+        self.dependency_faults: Any = None
         self._addresses: dict[int, str] = {}
         self._operators: ClientNode | None = None
         self.clients: list[ClientNode] = [

@@ -65,6 +65,10 @@ class Cluster(Protocol):
         """None unless real clients connect to simulated brokers."""
 
     @property
+    def dependency_faults(self) -> ProtocolFaults | None:
+        """Like `protocol_faults`, for the proxies of dependencies. A fault is a `kinds.dependencies.CallFault`."""
+
+    @property
     def now_us(self) -> int:
         """Microseconds since the start of the run."""
 

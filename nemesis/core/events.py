@@ -13,6 +13,8 @@ FAULT_BEGAN, FAULT_ENDED = "fault:began", "fault:ended"
 #: With a topic, a group or a transactional id at its end, as in `application:fetched:orders`, a point counts only that.
 APPLICATION = "application:"
 EXITED, SENDING, ANSWERED = f"{APPLICATION}exited", f"{APPLICATION}sending", f"{APPLICATION}answered"
+#: The steps of a call to a dependency, whose name may follow. `here` is the application's host too.
+CALLING, CALLED = f"{APPLICATION}calling", f"{APPLICATION}called"
 APPLICATION_POINTS = {
     "producing": "a leader has a batch of the application, and appends it in the same step",
     "acknowledged": "a leader has sent the acknowledgement of a batch, which has not arrived yet",
@@ -28,6 +30,8 @@ APPLICATION_POINTS = {
     "ended-transaction": "a coordinator has sent the acknowledgement of a transaction's end",
     "sending": "a request is about to leave the application's host; name it as in `sending:Produce:orders`",
     "answered": "a broker has sent a response, which has not arrived yet; name its request as in `answered:JoinGroup`",
+    "calling": "a call is about to reach a dependency; a kill of `peer` prevents it",
+    "called": "a dependency has sent the answer to a call, which has not arrived yet",
     "exited": "the process of an instance has ended after the SIGTERM of a `shutdown`",
 }
 

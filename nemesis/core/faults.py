@@ -125,6 +125,8 @@ class Fault:
     realistic: bool | None = None
     subject: str | None = None
     peers: Sequence[int] | None = None
+    dependency: str | None = None
+    call: int | None = None
 
     def __post_init__(
         self,

@@ -180,5 +180,12 @@ FIELDS: dict[str, Field] = {
         ("orders",),
     ),
     "peers": Field("a list of different node ids", _are_nodes, "hit only the requests from these hosts", ([1001],)),
+    "dependency": Field("the name of a dependency", _is_name, "as in `[dependency.NAME]`", ("db",)),
+    "call": Field(
+        "a whole number from 1",
+        lambda value: _whole(value, 1),
+        "the first call that it hits, counted from its beginning",
+        (1,),
+    ),
     "remains": Field("true", lambda value: value is True, "the fault lasts to the end of the run", (True,)),
 }

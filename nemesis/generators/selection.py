@@ -24,6 +24,7 @@ from fencepost.nemesis.generators import registry
 from fencepost.nemesis.generators.generator import in_time
 from fencepost.nemesis.generators.swarm import Swarm, coordinator_groups, server_groups
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.kind import CLIENT_PLANES
 from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND, BEYOND_KINDS, generate_beyond
 
@@ -74,7 +75,7 @@ def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
     known += tuple(name for name, kind in KINDS.items() if supports_mode(kind.modes, mode) and kind.only_if_named)
     names = tuple(dict.fromkeys(name.strip() for name in selection.split(",")))
     for name in names:
-        if name in KINDS and KINDS[name].plane == "protocol":
+        if name in KINDS and KINDS[name].plane in CLIENT_PLANES:
             raise FaultError(f"only real clients meet the fault {name}; use it with `fencepost exec`")
         if name not in known:
             if name in KINDS and KINDS[name].modes:

@@ -3,6 +3,7 @@
 from fencepost.nemesis.kinds import (
     administration,
     clock,
+    dependencies,
     disk,
     failures,
     log_directories,
@@ -27,6 +28,7 @@ __all__ = [
     "Kind",
     "administration",
     "clock",
+    "dependencies",
     "disk",
     "failures",
     "log_directories",

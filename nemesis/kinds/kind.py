@@ -32,7 +32,9 @@ from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all
 
 #: The parts of a cluster that faults affect, the mildest first.
-PLANES = ("network", "process", "clock", "disk", "administration", "protocol")
+PLANES = ("network", "process", "clock", "disk", "administration", "protocol", "dependency")
+#: The planes whose faults only real clients meet. Their target is optional.
+CLIENT_PLANES = ("protocol", "dependency")
 
 #: A directed link: source, destination.
 Link = tuple[int, int]

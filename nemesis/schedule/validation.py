@@ -22,6 +22,7 @@ from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.administration import MOST_BROKERS
+from fencepost.nemesis.kinds.kind import CLIENT_PLANES
 from fencepost.nemesis.kinds.voters import MOST_CONTROLLERS
 
 
@@ -62,7 +63,7 @@ def _grown(nodes: tuple[int, ...], added: int, most: int) -> tuple[int, ...]:
 
 def targets_of(fault: Fault) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield (field name, target) for each target that the fault uses."""
-    if KINDS[fault.kind].has_target or (fault.target and KINDS[fault.kind].plane == "protocol"):
+    if KINDS[fault.kind].has_target or (fault.target and KINDS[fault.kind].plane in CLIENT_PLANES):
         yield "target", fault.target
     if fault.other is not None and "other" in KINDS[fault.kind].needs:
         yield "other", fault.other

@@ -41,6 +41,12 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
     if not outputs and is_reread:
         evidence = "the record was delivered again, and its effect was repeated"
         return Party.APPLICATION.blamed(evidence, f"Make the effect idempotent, or {allow}")
+    answers = [one for one in _failed_calls(reader, record) if isinstance(one, ev.DependencyAnswer)]
+    if not outputs and answers:
+        return Party.APPLICATION.blamed(
+            f"{_call_words(reader, answers[0])}, but the call had taken effect",
+            f"Make the retry idempotent, or {allow}",
+        )
     if not outputs:
         return Party.APPLICATION.blamed("it read the record once, and its id is there twice")
     one, other = (each.send for each in outputs)
@@ -151,16 +157,41 @@ def _after_delivery(
     first, lasts = records[0], {one.send.sent.key: one for one in records}
     commits = tuple(commit.event.index for commit in _passing_commits(reader, first)[:1])
     advice = "Commit an offset only after its output is stored; auto-commit does not wait for that"
+    calls, crash = _failed_calls(reader, first), _crash_after_commit(reader, first)
+    if calls and (crash is None or calls[0].index < crash[0].index):
+        why = f"{_call_words(reader, calls[0])}, and it went on without the output"
+        remedy = "Repeat a call that has failed, or exit; commit only after it has succeeded"
+        return Party.APPLICATION.blamed(why, remedy), (calls[0].index, *commits)
     if not all(map(is_explained, (first, *lasts.values()))):
         why = "it fetched the record and went on without an output, and no crash explains that"
         return Party.APPLICATION.blamed(why, _NOT_ONE_TO_ONE), commits
-    if (crash := _crash_after_commit(reader, first)) is None:
+    if crash is None:
         why = "it committed past the record, and had written no output when it was stopped at the end of the run"
         return Party.APPLICATION.blamed(why, f"{advice}. {_NOT_ONE_TO_ONE}"), commits
     commit, stop = crash
     who = reader.facts.name_of(commit.instance)
     why = f"{who} committed past it at {seconds(commit.time_us)}, and ended before it had written"
     return Party.APPLICATION.blamed(f"{why} the output", advice), (commit.index, stop.index)
+
+
+def _failed_calls(reader: ApplicationReader, record: Stored | None) -> list[ev.DependencyStep]:
+    """Return the calls to a dependency that failed while an instance had this record, and had not committed it."""
+    if record is None or not reader.failed_calls:
+        return []
+    reads = [read for read in _partition_of(reader, record).reads if record.offset in read.offsets]
+    end = min((one.event.index for one in _passing_commits(reader, record)), default=NEVER)
+    return [
+        call
+        for call in reader.failed_calls
+        if any(read.instance == call.instance and read.asked.index < call.index < end for read in reads)
+    ]
+
+
+def _call_words(reader: ApplicationReader, call: ev.DependencyStep) -> str:
+    who, when = reader.facts.name_of(call.instance), seconds(call.time_us)
+    if isinstance(call, ev.DependencyAnswer):
+        return f"an answer of {call.key} to {who} was {'lost' if call.cut else 'delayed'} at {when}"
+    return f"a call of {who} to {call.key} failed at {when}"
 
 
 def _after_attempt(send: Send, is_outbox: bool) -> Blame:

@@ -71,6 +71,10 @@ def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], p
             "writes to {} under a fault (a --schedule file can wait for application:producing:TOPIC)",
             [topic for topic in written if topic not in hit and reader.faults],
         ),
+        (
+            "failures of dependency {} (--schedule dependency-down)",
+            [name for name in reader.dependencies if all(one.key != name for one in reader.failed_calls)],
+        ),
         ("records of {} that were deleted or compacted", [each.topic for each in losses if losses[each].unchecked]),
         ("records of {} that retention deleted before their commit", list(reader.expired)),
         ("progress of group {}, which commits no offsets", [one.group.name for one in progress.unseen]),

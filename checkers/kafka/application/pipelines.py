@@ -120,7 +120,7 @@ class Pipeline:
         if not self._sinks and facts.output_ids is None:
             self.gaps.append("the ids of --output-ids were not read, so the pipeline was not tested")
             self._inputs.clear()
-        elif not self._sinks and not facts.output_ids and not self._reader.stops:
+        elif not self._sinks and not facts.output_ids and not (self._reader.stops or self._reader.failed_calls):
             self.gaps.append("--output-ids printed no id; check that it reads what the application writes")
             self._inputs.clear()
         elif not self._inputs:
@@ -280,7 +280,11 @@ class Pipeline:
                     f"--pipeline {','.join(self._sources)}:{','.join([*self._sinks, topic])}"
                 )
         exists = any(topic in reader.created for topic in self._sinks)
-        if self._sinks and not reader.of_topics(self._sinks) and (others or not (exists or reader.stops)):
+        if (
+            self._sinks
+            and not reader.of_topics(self._sinks)
+            and (others or not (exists or reader.stops or reader.failed_calls))
+        ):
             wrote = f", but it wrote to {', '.join(others)}" if others else ""
             return f"the application never wrote to {self._sink}{wrote}; check the topics of --pipeline"
         return None

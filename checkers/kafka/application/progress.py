@@ -340,7 +340,8 @@ class Progress:
 
 def end_of(window: Window, reader: ApplicationReader) -> int:
     """Return when a fault ends: by itself, or because the user has ended all faults."""
-    return min([window.end_us, *(time_us for time_us in reader.facts.healed_us if time_us >= window.event.time_us)])
+    heals_us = [time_us for time_us in reader.facts.healed_us if time_us >= window.event.time_us]
+    return max(window.held_us, min([window.end_us, *heals_us]))
 
 
 def _unacknowledged_tail(sends: list[Send]) -> list[Send]:

@@ -12,6 +12,7 @@ from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL
 
@@ -26,10 +27,14 @@ class Contents(NamedTuple):
 
 @dataclass(slots=True)
 class Window:
-    """The time in which a fault was active."""
+    """The time in which a fault was active.
+
+    held_us: until when it has held an answer of a dependency back, which may be after its end.
+    """
 
     event: ev.Injected
     end_us: int
+    held_us: int = 0
 
 
 @dataclass(slots=True)
@@ -60,6 +65,8 @@ class ApplicationReader(Reader):
     timeouts_ms: the longest of each kind that the clients sent.
     commit_attempts: their invocations.
     expired: partition -> the offset below which the fault `retention` has deleted its records.
+    failed_calls: the steps towards a dependency that a fault has cut off or delayed.
+    dependencies: those that it has called.
     """
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -75,6 +82,8 @@ class ApplicationReader(Reader):
         self.timeouts_ms: dict[str, int] = {}
         self.expired: dict[str, int] = {}
         self.commit_attempts: list[ev.AppCommit] = []
+        self.failed_calls: list[ev.DependencyStep] = []
+        self.dependencies: dict[str, None] = {}
         self._deleted: list[Partition] = []
         self._deletions: dict[str, int] = {}
         self._sends: dict[str, Send] = {}
@@ -119,6 +128,17 @@ class ApplicationReader(Reader):
         elif isinstance(event, ev.Injected) and event.error is None:
             self.faults[event.fault] = Window(event, event.time_us + (0 if event.remains else event.duration_us))
             self.expired |= event.log_starts
+
+    @handles()
+    def _on_call(self, event: ev.DependencyConnect | ev.DependencyCall | ev.DependencyAnswer) -> None:
+        self.dependencies[event.key] = None
+        if event.cut:
+            self.failed_calls.append(event)
+        elif isinstance(event, ev.DependencyAnswer) and event.delay_us:
+            self.failed_calls.append(event)
+            for one in self.faults.values():
+                if has_trait(one.event.f, Trait.MEETS_CALLS) and one.event.delay_us and one.end_us >= event.time_us:
+                    one.held_us = max(one.held_us, event.time_us + event.delay_us)
 
     @handles()
     def _on_leader(self, event: ev.LeaderStart) -> None:

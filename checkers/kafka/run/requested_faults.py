@@ -120,7 +120,7 @@ class RequestedFaults(BaseChecker):
         needs_time = has_trait(event.f, _NEEDS_TIME)
         if event.error is not None:
             if event.asked or index in self._requested:
-                if not self._skipped and has_trait(event.f, Trait.MEETS_REQUESTS):
+                if not self._skipped and has_trait(event.f, Trait.MEETS_REQUESTS | Trait.MEETS_CALLS):
                     self._reason = f": {event.error}"
                 self._skipped.setdefault(index, description)
         elif event.asked and needs_time and not event.duration_us and not event.remains:

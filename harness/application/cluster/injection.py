@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.application.cluster.control import SkippedFaultError
+from fencepost.harness.application.dependencies.running import require_dependency
 from fencepost.harness.application.deployment.arguments import typed_fault
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.description import Deployment
@@ -16,6 +17,7 @@ from fencepost.harness.schedules.schedule_file import asked
 from fencepost.harness.schedules.stored_schedule import is_generated
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.histories.vocabulary import Injected
 from fencepost.nemesis.kinds import KINDS
@@ -52,6 +54,9 @@ def _add(execution: WireExecution, course: Course, faults: Sequence[GivenFault],
             course.is_seeded |= fault.number > 1
             if fault.aim is not None and fault.aim.label:
                 aimed[begin] = course.deployment.instances_of(fault.aim)
+    for one in added:
+        if has_trait(str(one.get("kind")), Trait.MEETS_CALLS):
+            require_dependency(one.get("dependency"), [each.name for each in course.deployment.dependencies])
     course.is_seeded |= is_generated(added)
     course.faults_from_us = course.faults_from_us or execution.cluster.now_us
     try:
@@ -72,6 +77,8 @@ def _with_scenarios(fault: GivenFault, deployment: Deployment) -> Sequence[Given
     scenario, services = SCENARIOS[name], {service.name: service for service in deployment.services}
     if label and label in services:
         return [Occurrence(name, aim=deployment.aim_at(services[label]))]
+    if label and scenario.hits_dependency:
+        return [Occurrence(name, aim=Aim(dependency=label))]
     if label:
         if scenario.point(aim := Aim(label, group=label, output="")) == scenario.point(aim._replace(group=None)):
             raise InputError(f"{fault!r:.80}: there is no such service, and only a commit can be chosen by its group")

@@ -23,6 +23,7 @@ from fencepost.harness.application.cluster.topic_access import (
     why_unknown,
 )
 from fencepost.harness.application.cluster.watch import WATCH_S, ProgressWatch
+from fencepost.harness.application.dependencies.running import RunningDependencies
 from fencepost.harness.application.deployment import arguments
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.checking_commands import CheckingCommands
@@ -70,6 +71,7 @@ class LiveCluster:
     tls: clients must use TLS, and trust `ca_file`.
     client_certs: they must also show `client_cert_file`.
     directory: the value of FENCEPOST_RUN_DIR for the commands.
+    dependencies: a mapping from names to `HOST:PORT` or URLs. Faults hit the calls that go to `address_of` them.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
 
@@ -109,6 +111,7 @@ class LiveCluster:
         users: GivenUsers = (),
         tls: bool = False,
         client_certs: bool = False,
+        dependencies: Mapping[str, str] | None = None,
     ) -> None:
         self._set_up(describe(locals()), seed, baseline, directory)
 
@@ -141,20 +144,21 @@ class LiveCluster:
         self._found_empty: set[str] = set()
 
     def _open(self, deployment: Deployment) -> None:
-        """Make the certificates and the control port. If that fails, the server's sockets are closed too."""
+        """Make the certificates and the other servers. If that fails, the server's sockets are closed too."""
         options = deployment.cluster
-        secrets = [secret for service in deployment.services for secret in service.command.environment.secrets]
         with contextlib.ExitStack() as opened:
             opened.callback(self.server.stop)
-            opened.enter_context(hiding([*options.users.passwords.values(), *secrets, *inherited_secrets()]))
+            opened.enter_context(hiding([*options.users.passwords.values(), *deployment.secrets, *inherited_secrets()]))
             hosts = options.host, options.advertised_host or options.host
             self.security = Security(options.users, options.tls, options.client_certs, hosts)
             opened.callback(self.security.close)
             self._control = ControlPort(routes_of(self, self.server.locked))
             opened.callback(self._control.close)
+            self.dependencies = RunningDependencies(self.server, deployment, self.variables)
+            opened.callback(self.dependencies.close)
             self._closing = opened.pop_all()
         self.server.authority = self.security.authority
-        self.variables |= self.security.variables
+        self.variables |= self.security.variables | self.dependencies.direct_variables
         if self.server.is_real_time:
             self.variables["FENCEPOST_CONTROL_URL"] = self.control_url
 
@@ -224,6 +228,10 @@ class LiveCluster:
     def servers_of(self, instance: int) -> str:
         """Return the value of bootstrap.servers for an instance, counted from 0."""
         return self.server.bootstrap_servers(instance)
+
+    def address_of(self, dependency: str, instance: int = 0) -> str:
+        """Return the address of a dependency with the host and the port of its proxy. Raises InputError."""
+        return self.dependencies.address_of(dependency, instance)
 
     # --- faults -------------------------------------------------------------------------------------------------------
 
@@ -336,7 +344,9 @@ class LiveCluster:
     def supervise(self, command: Command, instances: Sequence[int] = ()) -> Supervisor:
         """Start a command on these instances, or on all, and return the supervisor of the processes."""
         self._require_running("it starts no command")
-        supervisor = self.new_supervisor(command, instances or range(len(self.server.execution.hosts)))
+        numbers, given = range(len(self.server.execution.hosts)), dict(enumerate(command.variables))
+        variables = [{**self.dependencies.variables_of(number), **given.get(number, {})} for number in numbers]
+        supervisor = self.new_supervisor(command._replace(variables=variables), instances or numbers)
         self._supervisors.append(supervisor)
         supervisor.start()
         return supervisor
@@ -466,6 +476,7 @@ class LiveCluster:
 
     def _note_requests(self, course: Course, execution: WireExecution) -> None:
         course.environment_gap = course.environment_gap or recovery.why_unavailable(execution)
+        self.dependencies.note_gaps(course)
         course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
 
     def _wire_gaps(self, course: Course) -> list[Gap]:

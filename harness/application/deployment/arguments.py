@@ -174,6 +174,10 @@ def typed_fault(line: str) -> dict[str, Any]:
         fault["duration"] = _UNTIL_HEALED
     if has_trait(kind, Trait.MEETS_REQUESTS):
         words = _named_words(words)
+    if has_trait(kind, Trait.MEETS_CALLS):  # `db on TARGET`
+        if words and words[0] != "on" and "=" not in words[0]:
+            fault["dependency"] = words.pop(0)
+        words = [word for word in words if word != "on"]
     if target := [word for word in words if "=" not in word]:
         fault["target"] = f"node {target[-1]}" if re.fullmatch(r"(broker )?\d+", " ".join(target)) else " ".join(target)
     for name, _, value in (word.partition("=") for word in words if "=" in word):

@@ -7,6 +7,7 @@ from typing import Any
 
 from fencepost.harness.application.deployment import arguments as reading
 from fencepost.harness.application.deployment.config_file import KEYS, ConfigFile
+from fencepost.harness.application.deployment.dependencies import Dependency, read_dependencies
 from fencepost.harness.application.deployment.description import (
     MOST_INSTANCES,
     ClusterOptions,
@@ -38,6 +39,7 @@ def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed
         cluster=given.cluster(),
         services=services,
         feeds=given.feeds(),
+        dependencies=given.dependencies(),
         setup=given.shell_command("setup"),
         duration_us=given.time_us("duration"),
         until_caught_up=arguments.get("until_caught_up", False),
@@ -100,6 +102,12 @@ class _Given:
         in_file = () if self._file is None else self._file.feeds
         by_topic, typed = {feed.topic: feed for feed in in_file}, map(read_feed, self._values.get("feeds", ()))
         return tuple(replace(by_topic.get(one.topic, one), per_second=one.per_second) for one in typed) or in_file
+
+    def dependencies(self) -> tuple[Dependency, ...]:
+        """An argument replaces the file's dependency with its name."""
+        in_file = () if self._file is None else self._file.dependencies
+        given = read_dependencies(self._values.get("dependencies", {}))
+        return tuple({one.name: one for one in (*in_file, *given)}.values())
 
     def services(self) -> tuple[Service, ...]:
         if self._file is None or not self._file.services:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.application.deployment import file_values as values
 from fencepost.harness.application.deployment.arguments import read_allowances, read_pipeline, read_topics
+from fencepost.harness.application.deployment.dependencies import Dependency, read_dependencies
 from fencepost.harness.application.deployment.feeds import MOST_PER_SECOND, Feed, Template, rate_in, read_feed
 from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
 from fencepost.histories.errors import InputError
@@ -115,6 +116,7 @@ class ConfigFile:
     settings: Mapping[str, Any]
     services: Mapping[str, Mapping[str, Any]]
     feeds: tuple[Feed, ...]
+    dependencies: tuple[Dependency, ...] = ()
 
     @property
     def directory(self) -> str | None:
@@ -130,15 +132,18 @@ def read_config(path: Path) -> ConfigFile:
     """Read a file. Raises InputError, which names the file and the key."""
     with inside(path):
         known = {key: one.convert for key, one in KEYS.items()} | dict.fromkeys(_NEGATIONS, values.flag)
-        settings = read_keys(values.read_toml(path), known | {"service": values.table, "feed": lambda value: value})
+        known |= {"service": values.table, "dependency": values.table, "feed": lambda value: value}
+        settings = read_keys(values.read_toml(path), known)
         for negation, key in _NEGATIONS.items():
             if negation in settings:
                 settings[key] = not settings.pop(negation)
         services = {name: _service(name, table) for name, table in settings.pop("service", {}).items()}
         feeds = _feeds(settings.pop("feed", []))
+        dependencies = read_dependencies(settings.pop("dependency", {}), str(path.parent), KEYS)
         if services and "command" in settings:
             raise InputError("command: with named services, each has its own; put it into a table [service.NAME]")
-    return ConfigFile(path, {key: _from_folder(path, key, value) for key, value in settings.items()}, services, feeds)
+    settings = {key: _from_folder(path, key, value) for key, value in settings.items()}
+    return ConfigFile(path, settings, services, feeds, dependencies)
 
 
 def _from_folder(file: Path, key: str, value: Any) -> Any:

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple, Self
 
+from fencepost.harness.application.deployment.dependencies import Dependency
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.scenarios import Aim
 from fencepost.harness.application.deployment.security import Users
@@ -120,6 +121,7 @@ class Deployment:
     expected: Expectations = field(default_factory=Expectations)
     services: tuple[Service, ...] = (Service(),)
     feeds: tuple[Feed, ...] = ()
+    dependencies: tuple[Dependency, ...] = ()
     setup: ShellCommand | None = None
     duration_us: int | None = None
     until_caught_up: bool = False
@@ -137,6 +139,13 @@ class Deployment:
     def fed(self) -> list[str]:
         """The topics of the feeds."""
         return list(dict.fromkeys(feed.topic for feed in self.feeds))
+
+    @property
+    def secrets(self) -> list[str]:
+        """The texts of its environments and addresses that must not be shown or stored."""
+        found = [secret for service in self.services for secret in service.command.environment.secrets]
+        found += [secret for dependency in self.dependencies for secret in dependency.address.secrets]
+        return found
 
     @property
     def runs_until_stopped(self) -> bool:
@@ -177,4 +186,6 @@ class Deployment:
         commands: list[object] = [self.setup, self.expected.verify, self.expected.input_ids, self.expected.output_ids]
         for service in self.services:
             commands += [service.command.words, service.ready, service.after_ready, *service.command.controls]
+        for dependency in self.dependencies:
+            commands += [dependency.command, dependency.ready]
         return [one.text if isinstance(one, ShellCommand) else one for one in commands]

@@ -21,6 +21,7 @@ _OTHER_WORDS = {
     **dict.fromkeys(("cmd", "run", "entrypoint"), ("command",)),
     **dict.fromkeys(("healthcheck", "readiness"), ("ready",)),
     **dict.fromkeys(("on-ready", "post-start"), ("after-ready",)),
+    **dict.fromkeys(("url", "dsn"), ("address",)),
     "replicas": ("instances",),
     "unpause": ("resume",),
     "template": ("value",),

@@ -13,6 +13,8 @@ Faults = list[dict[str, Any]]
 _LONGEST, _LONGEST_US = "3m", 180_000_000
 #: The longest of the usual defaults, that of transaction.timeout.ms; and by how much an outage exceeds a timeout.
 _USUAL_TIMEOUT_US, _BEYOND_TIMEOUT_US = 60_000_000, 5_000_000
+#: A short transaction has at most so many calls: BEGIN, two statements and COMMIT.
+_TRANSACTION_CALLS = 4
 
 
 class Aim(NamedTuple):
@@ -24,6 +26,7 @@ class Aim(NamedTuple):
     group: only its commits count.
     input: only fetches from this topic count.
     output: only writes to this topic count. It is empty if the work has no output in Kafka.
+    dependency: only the calls to this one are hit.
     """
 
     label: str = ""
@@ -32,6 +35,7 @@ class Aim(NamedTuple):
     group: str | None = None
     input: str | None = None
     output: str | None = None
+    dependency: str | None = None
 
     def narrowed(self, step: str) -> str:
         """Return a step of the application with the topic or the group that it is to concern."""
@@ -95,6 +99,7 @@ class Scenario(NamedTuple):
     outlasts_timeouts: its length follows from the clients'.
     needs_spare_broker: all partitions must work without one of the brokers.
     deletes_input: before it was read.
+    hits_dependency: it is left out of `all` if the application has none.
     """
 
     description: str
@@ -109,6 +114,7 @@ class Scenario(NamedTuple):
     outlasts_timeouts: bool = False
     needs_spare_broker: bool = False
     deletes_input: bool = False
+    hits_dependency: bool = False
 
     @property
     def excuse(self) -> str | None:
@@ -237,6 +243,27 @@ def _pause(when: dict[str, Any], until: str, delay: str) -> Faults:
     return [_fault("pause", when, "peer", _LONGEST, until={"point": until, "delay": delay})]
 
 
+def _of_calls(kind: str, layout: Layout, duration: str, **fields: Any) -> dict[str, Any]:
+    dependency = {"dependency": layout.aim.dependency} if layout.aim.dependency else {}
+    return _fault(kind, _at("working"), "peer", duration, **dependency, **fields)
+
+
+def _from_next_call(kind: str, layout: Layout, duration: str, **fields: Any) -> Faults:
+    """The duration counts from the first call that is hit, because an application may collect its writes."""
+    name = f"{layout.prefix}first"
+    rest = _of_calls(kind, layout, duration, draws=0, **fields) | _after(name, "ended", "0s")
+    return [_of_calls(kind, layout, _LONGEST, name=name, times=1, **fields), rest]
+
+
+def _lost_answers(layout: Layout) -> Faults:
+    """The proxy cannot tell which call commits, so each loss hits a later one. Only the first must happen."""
+    faults: Faults = []
+    for call in range(1, _TRANSACTION_CALLS + 1):
+        fault = _of_calls("lose-answers", layout, _LONGEST, name=f"{layout.prefix}{call}", call=call, times=1)
+        faults.append(fault | _after(faults[-1]["name"], "ended", "3s") | {"draws": call} if faults else fault)
+    return faults
+
+
 def _has_rebalanced(events: Sequence[Event]) -> bool:
     """Whether the late instance joined a group while another instance still worked."""
     if any(isinstance(event, GroupGeneration) and len(event.members) > 1 for event in events):
@@ -261,6 +288,7 @@ def _has_passed_a_consumer(events: Sequence[Event]) -> bool:
     return False
 
 
+_CALLS_AT_WORK = "call a dependency after it has produced or fetched a record"
 SCENARIOS = {
     "lost-ack": Scenario(
         "A write is appended, and its acknowledgement is lost.",
@@ -356,6 +384,24 @@ SCENARIOS = {
         requires=COMMITTING,
         kills=True,
         deletes_input=True,
+    ),
+    "dependency-down": Scenario(
+        "A dependency, such as the database, refuses an instance for 5 s.",
+        _CALLS_AT_WORK,
+        lambda layout: _from_next_call("refuse-calls", layout, "5s"),
+        hits_dependency=True,
+    ),
+    "dependency-slow": Scenario(
+        "For 10 s, each answer of a dependency comes 6 s late.",
+        _CALLS_AT_WORK,
+        lambda layout: _from_next_call("slow-calls", layout, "10s", delay="6s"),
+        hits_dependency=True,
+    ),
+    "lost-answer": Scenario(
+        "A call to a dependency takes effect, and its answer is lost; up to four times.",
+        _CALLS_AT_WORK,
+        _lost_answers,
+        hits_dependency=True,
     ),
 }
 

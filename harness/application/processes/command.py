@@ -14,8 +14,10 @@ from fencepost.harness.runtime.shell import ShellCommand
 #: The default of terminationGracePeriodSeconds in Kubernetes.
 GRACE_US = 30_000_000
 RUN_DIR = "FENCEPOST_RUN_DIR"
+#: The rest of such a variable's name, in lower case, is a placeholder too.
+DEPENDENCY = "FENCEPOST_DEPENDENCY_"
 #: Each placeholder, and the variable that has its value.
-_PLACEHOLDERS = {
+PLACEHOLDERS = {
     "bootstrap": "KAFKA_BOOTSTRAP_SERVERS",
     "instance": "FENCEPOST_INSTANCE",
     "service": "FENCEPOST_SERVICE",
@@ -97,7 +99,10 @@ class Command(NamedTuple):
 
 def placeholders_in(variables: Mapping[str, str]) -> dict[str, str]:
     """Return the values of the placeholders, from the variables that Fencepost gives an instance."""
-    return {name: variables[variable] for name, variable in _PLACEHOLDERS.items() if variable in variables}
+    known = PLACEHOLDERS | {
+        one.removeprefix(DEPENDENCY).lower(): one for one in variables if one.startswith(DEPENDENCY)
+    }
+    return {name: variables[variable] for name, variable in known.items() if variable in variables}
 
 
 def filled(text: str, values: Mapping[str, str]) -> str:

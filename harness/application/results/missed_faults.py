@@ -35,7 +35,7 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     missed = [
         name
         for name, indexes in course.scenarios
-        if not unmet.isdisjoint(indexes)
+        if any("draws" not in faults[index] for index in unmet.intersection(indexes))
         or not SCENARIOS[name].has_happened(_of_instances(events, course.aimed.get(indexes.start)))
     ]
     reasons = [f"the scenario {name} did not happen: the application must {SCENARIOS[name].needs}" for name in missed]

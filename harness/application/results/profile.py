@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.wire.dependency_calls import POINTS
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.partition_names import topic_of
@@ -20,6 +21,8 @@ from fencepost.histories.vocabulary import (
     AppJoin,
     AppProduce,
     AppRequest,
+    DependencyAnswer,
+    DependencyCall,
     LeaderStart,
 )
 from fencepost.nemesis.core.events import APPLICATION
@@ -44,7 +47,8 @@ class Profile:
     brokers: their ids.
     has_spare_broker: all partitions stay writable while any one broker is down.
     committing: the groups that commit offsets.
-    steps: like `points`, by point and instance, and also with the group of a commit.
+    steps: like `points`, by point and instance, and also with the group of a commit and the calls to dependencies.
+    dependencies: those that it calls.
     """
 
     points: Mapping[str, int]
@@ -57,6 +61,7 @@ class Profile:
     committing: tuple[str, ...] = ()
     groups: tuple[WorkingGroup, ...] = ()
     steps: Mapping[tuple[str, int], int] = field(default_factory=dict)
+    dependencies: tuple[str, ...] = ()
 
     def times_of(self, point: str, instances: Sequence[int] = ()) -> int:
         """Return how often these instances, or all, have reached a point."""
@@ -93,7 +98,8 @@ def profile_of(result: ApplicationResult) -> Profile:
         mode=result.run.spec.mode,
         committing=tuple(sorted({one.key for one in requests if isinstance(one, AppCommit)})),
         groups=tuple(_working_groups(requests)),
-        steps=_steps(requests),
+        steps=_steps(requests) + _calls(events),
+        dependencies=tuple(sorted({one.key for one in events if isinstance(one, DependencyCall)})),
     )
 
 
@@ -105,6 +111,11 @@ def _steps(requests: Sequence[AppRequest]) -> Counter[tuple[str, int]]:
             points += [f"{point}:{one.key}" for point in points]
         reached |= {(APPLICATION + point, one.instance, one.connection, one.time_us) for point in points}
     return Counter((point, instance) for point, instance, _, _ in sorted(reached))
+
+
+def _calls(events: Sequence[Event]) -> Counter[tuple[str, int]]:
+    steps = [one for one in events if isinstance(one, DependencyCall | DependencyAnswer)]
+    return Counter((POINTS[one.f] + subject, one.instance) for one in steps for subject in ("", f":{one.key}"))
 
 
 def _working_groups(requests: Sequence[AppRequest]) -> Iterator[WorkingGroup]:

@@ -8,7 +8,7 @@ from fencepost.harness.application.deployment.scenarios import GROUPS, PRODUCING
 from fencepost.harness.application.results.profile import Profile, WorkingGroup
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.nemesis.core.events import APPLICATION
+from fencepost.nemesis.core.events import APPLICATION, CALLING
 
 
 class Aimed(NamedTuple):
@@ -31,6 +31,8 @@ def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -
     if profile is None:
         return [Aimed(schedule._replace(aim=deployment.aim_at(deployment.services[0])))]
     aims = [aim for service in deployment.services for aim in _aims_of(service, deployment, profile)]
+    if SCENARIOS[schedule.name].hits_dependency:
+        aims = [one for aim in aims for one in _for_each_dependency(aim, deployment)]
     if label := schedule.aim.label:
         aims = _named(schedule, aims, deployment, profile)
     found = [
@@ -42,11 +44,17 @@ def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -
     return found
 
 
+def _for_each_dependency(aim: Aim, deployment: Deployment) -> Iterator[Aim]:
+    for one in deployment.dependencies:
+        label = f"{aim.label}/{one.name}".lstrip("/") if deployment.dependencies[1:] else aim.label
+        yield aim._replace(label=label, dependency=one.name)
+
+
 def _named(schedule: Schedule, aims: Sequence[Aim], deployment: Deployment, profile: Profile) -> list[Aim]:
     by_name: dict[str, list[Aim]] = {}
     for aim in aims:
         groups = [aim.group] if aim.group else [one.name for one in _groups_of(aim, deployment, profile)]
-        for name in dict.fromkeys(filter(None, (aim.label, aim.service, *groups))):
+        for name in dict.fromkeys(filter(None, (aim.label, aim.service, aim.dependency, *groups))):
             by_name.setdefault(name, []).append(aim)
     if schedule.aim.label not in by_name:
         hint = did_you_mean(schedule.aim.label, by_name) if by_name else "leave the name out"
@@ -94,6 +102,8 @@ def _why_not_applicable(name: str, aim: Aim, deployment: Deployment, profile: Pr
     scenario, instances = SCENARIOS[name], deployment.instances_of(aim)
     if scenario.requires is GROUPS and not profile.times_of(f"{APPLICATION}assigned", instances):
         return GROUPS.not_applicable
+    if aim.dependency and not profile.times_of(f"{CALLING}:{aim.dependency}", instances):
+        return f"it does not call {aim.dependency}"
     if not profile.times_of(scenario.point(aim), instances):
         return scenario.requires.not_applicable if scenario.requires else "it neither reads nor writes"
     if (

@@ -24,6 +24,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.kinds.protocol import CloseIdle, ExpireLogin, StaleMetadata
 
@@ -32,6 +33,7 @@ GENERATED = "generated"
 _START_GAP_S, _ALL_STARTS_S = 2, 15
 #: The kinds of fault that only some applications meet.
 _NEEDS = {
+    **dict.fromkeys(kinds_with(Trait.MEETS_CALLS), "a [dependency.NAME] in fencepost.toml"),
     ExpireLogin.name: "clients that log in (--user)",
     StaleMetadata.name: "a client that asks for metadata after a leader has changed",
     CloseIdle.name: "a connection that is idle for a while",

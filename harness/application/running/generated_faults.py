@@ -11,6 +11,7 @@ from typing import Any
 
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.wire.generated_faults import PROTOCOL_KINDS, protocol_faults
+from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.nemesis.core.events import APPLICATION, EXITED, FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fault_timing import FaultTiming, log_uniform
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -22,14 +23,17 @@ from fencepost.nemesis.generators.registry import Entry
 from fencepost.nemesis.generators.selection import ALL, GENERAL, selected_kinds
 from fencepost.nemesis.generators.steps import CRASH, DISCONNECT, LAG, REQUEST, SILENCE
 from fencepost.nemesis.generators.swarm import Swarm, by_effect
+from fencepost.nemesis.kinds.dependencies import SlowCalls
 from fencepost.nemesis.kinds.protocol import Fail, StaleMetadata
 from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND
 
+_CALL_KINDS = kinds_with(Trait.MEETS_CALLS)
+_CLIENT_KINDS = (*PROTOCOL_KINDS, *_CALL_KINDS)
 #: The kinds of `--faults all`. None of them lets a cluster with Kafka's guarantees lose data.
 _ALL = (
     *("kill", "shutdown", "pause", "isolate", "cut-roles", "one-way", "slow", "hold", "reset", "flap", "loss"),
-    *("reassign-partition", "elect-leader", *sorted(PROTOCOL_KINDS)),
+    *("reassign-partition", "elect-leader", *sorted(PROTOCOL_KINDS), *_CALL_KINDS),
 )
 #: The kinds of the protocol that are more frequent than the others. There are many errors for `fail` to choose from.
 _PROTOCOL_WEIGHTS = {Fail.name: 7, StaleMetadata.name: 2}
@@ -64,7 +68,7 @@ def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
     for name in map(str.strip, selection.split(",")):
         if name in (BEYOND, "hold-message"):
             raise FaultError(f"{name} is for simulated clients only")
-        kinds += _ALL if name in (ALL, GENERAL) else [name] if name in PROTOCOL_KINDS else selected_kinds(name, mode)
+        kinds += _ALL if name in (ALL, GENERAL) else [name] if name in _CLIENT_KINDS else selected_kinds(name, mode)
     return tuple(dict.fromkeys(kinds))
 
 
@@ -127,13 +131,12 @@ class _Episodes:
     ) -> None:
         self._rng, self._profile, self._stays_down = rng, profile, stays_down
         self._of_instances = [one for one in _OF_INSTANCES if hits_instances and one[0] in kinds]
-        self._kinds = [
-            one for one in kinds if one not in PROTOCOL_KINDS and (one in _BETWEEN_CLIENTS or not stays_down)
-        ]
+        self._kinds = [one for one in kinds if one not in _CLIENT_KINDS and (one in _BETWEEN_CLIENTS or not stays_down)]
         # Stale metadata comes with the shutdown of a leader.
         of_protocol = [one for one in kinds if one in PROTOCOL_KINDS and not (stays_down and one == StaleMetadata.name)]
         self._of_protocol = [(kind, _PROTOCOL_WEIGHTS.get(kind, 1)) for kind in of_protocol]
-        self._allowed = {*self._kinds, *of_protocol, *(kind for kind, _ in self._of_instances)}
+        self._of_calls = [one for one in kinds if one in _CALL_KINDS and profile.dependencies]
+        self._allowed = {*self._kinds, *self._of_calls, *of_protocol, *(kind for kind, _ in self._of_instances)}
         self._allowed |= {"shutdown"} if StaleMetadata.name in of_protocol else set()
         self._timeouts_us = (_SESSION_US, _LAG_US, *timeouts_us)
         self._longest_us = max(self._timeouts_us) * 5 // 4 + _SESSION_US
@@ -175,6 +178,8 @@ class _Episodes:
             table.append(("wrong-answers", 10, repeat(self._answer, 1, 3)))
         if self._of_protocol and (troubles := [one for one in (DISCONNECT, LAG, CRASH) if one in effects]):
             table.append(("answers-to-retries", 5, chain(hit(*troubles), repeat(self._answer, 1, 2))))
+        if self._of_calls:
+            table.append(("failing-dependency", 10, repeat(self._hit_calls, 1, 3)))
         return table
 
     def _group(self, timing: FaultTiming, partition: str) -> groups.Group:
@@ -251,6 +256,14 @@ class _Episodes:
         for data in protocol_faults(rng, kind, apis, partitions, when, duration_us, trigger.after is not None):
             faults.append(replace(fault_from_data(data, "generated"), name=context.after(*faults).next_name))
         return faults
+
+    def _hit_calls(self, context: Context) -> list[Fault]:
+        """Hit one of the next calls to a dependency, and perhaps all calls for a while."""
+        rng, kind = self._rng, self._rng.choice(self._of_calls)
+        fault = Fault(kind, log_uniform(rng, _SESSION_US // 2, self._longest_us), None, self.step(), _PEER)
+        fault = replace(fault, dependency=rng.choice(self._profile.dependencies), call=rng.between(1, 6))
+        delay_us = log_uniform(rng, _SESSION_US // 20, self._longest_us) if kind == SlowCalls.name else None
+        return [replace(fault, name=context.next_name, times=1 if rng.chance(1, 2) else None, delay_us=delay_us)]
 
     def _hit_instance(self, context: Context) -> list[Fault]:
         """Kill or stop the instance that takes a step, or hold it for about one of its timeouts."""

@@ -124,6 +124,8 @@ def why_not_applicable(name: str, plan: Plan, used_apis: Set[str], has_spare_bro
     scenario = SCENARIOS[name]
     if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
         return scenario.requires.not_applicable
+    if scenario.hits_dependency and not plan.deployment.dependencies:
+        return "it has no dependency"
     if scenario.deletes_input and (plan.needs_baseline or plan.deployment.expected.verify):
         return "--expect and --verify cannot allow for deleted input"
     return "the cluster cannot spare a broker" if scenario.needs_spare_broker and not has_spare_broker else None
@@ -201,7 +203,12 @@ class ScheduleRunner:
     @property
     def _has_several_aims(self) -> bool:
         deployment = self.plan.deployment
-        most = max(len(deployment.services), len(deployment.expected.pipelines), self._most_groups)
+        most = max(
+            len(deployment.services),
+            len(deployment.expected.pipelines),
+            len(deployment.dependencies),
+            self._most_groups,
+        )
         return self.plan.is_aimed and most > 1
 
     def _needs_reference(self, schedules: Sequence[Schedule]) -> bool:

@@ -329,6 +329,11 @@ def read_deployment(
         raise InputError("--key: use it with --pipeline")
     if (host := deployment.cluster.host) in ("0.0.0.0", "::") and deployment.cluster.advertised_host is None:
         remark(f"--host {host}: clients in a container cannot reach that address; give --advertised-host too")
+    if not deployment.dependencies:
+        unfit = [one for one in schedules if one.name in SCENARIOS and SCENARIOS[one.name].hits_dependency]
+        for name in [one.name for one in unfit if not one.is_optional]:
+            raise InputError(f"--schedule {name}: it needs a table [dependency.NAME] in fencepost.toml; add one")
+        schedules = [one for one in schedules if one not in unfit]
     return schedules, deployment
 
 

@@ -80,7 +80,7 @@ class Proxies:
     def reset(self, link: Link) -> None:
         for flow in list(self._flows):
             if flow.link in (link, link[::-1]):
-                self._loop.call_soon_threadsafe(_break, flow.sender)
+                self._loop.call_soon_threadsafe(break_connection, flow.sender)
 
     def heal(self) -> None:
         self._latencies_us.clear()
@@ -93,7 +93,7 @@ class Proxies:
             link = self._nodes[source], self._nodes[address]
             answers, server = await asyncio.open_connection(address, port - PORT_SHIFT, local_addr=(source, 0))
         except (KeyError, OSError):
-            _break(client)
+            break_connection(client)
             return
         await asyncio.gather(
             self._relay(_Flow(link, client), reader, server), self._relay(_Flow(link[::-1], server), answers, client)
@@ -136,10 +136,10 @@ class Proxies:
                 receiver.write(data)
                 await receiver.drain()
         except OSError:
-            _break(flow.sender)
+            break_connection(flow.sender)
 
 
-def _break(end: asyncio.StreamWriter) -> None:
+def break_connection(end: asyncio.StreamWriter) -> None:
     """Close the connection with a TCP reset."""
     with contextlib.suppress(OSError):
         end.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))

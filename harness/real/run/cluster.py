@@ -48,6 +48,7 @@ class RealCluster:
     racks: Mapping[int, str] = MappingProxyType({})
     secrets: Sequence[str] = ()
     protocol_faults = None
+    dependency_faults = None
     #: The reason for faults that make no sense on this cluster. It is not printed before a run.
     NOT_APPLICABLE: ClassVar[str] = "there is no Kafka here"
     #: Kind of fault -> why it is not supported. A subclass may add and remove entries.

@@ -13,6 +13,7 @@ from wire_peer import SimulatedPeer
 
 from fencepost.harness.debugger.checkpoints import deep_recursion
 from fencepost.harness.wire.codec.batches import read_records
+from fencepost.harness.wire.dependency_calls import POINTS
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.spec import Limits, Topic, wire_spec
@@ -161,6 +162,8 @@ def test_every_point_of_an_application_is_reached() -> None:
         EXCHANGES[peer.name](peer)
     execution = peer.cluster.execution
     execution.take(Kind.EXITED)
+    for step in POINTS:
+        execution.take(Kind.DEPENDENCY, 1, [step, 0, "db"])
     execution.run_until(execution.cluster.now_us + 1)
     assert len(peer.cluster.events("slow-node")) == len(APPLICATION_POINTS)
 

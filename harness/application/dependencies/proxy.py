@@ -1,0 +1,186 @@
+"""TCP proxies on loopback, between the instances of an application and its dependencies.
+
+They know no protocol, and keep none of the bytes. A *call* begins with the first bytes that a client sends after the
+last answer on its connection, and the server's next bytes are its *answer*. The cluster decides the fate of each.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import os
+import socket
+import threading
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import partial
+
+from fencepost.harness.application.deployment.addresses import Address
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.real.network.proxies import break_connection
+from fencepost.harness.wire.dependency_calls import Fate
+from fencepost.harness.wire.recording import Kind
+from fencepost.harness.wire.server import LOOPBACK
+from fencepost.histories.errors import InputError
+from fencepost.histories.vocabulary import DependencyAnswer, DependencyCall, DependencyConnect, DependencyStep
+
+_READ_BYTES = 1 << 16
+_CONNECT_S = 10
+#: A lost answer is read until the server has been quiet for the first time, and at most for the second. A server may
+#: begin to answer before it is done, and a reset could make it give up.
+_QUIET_S, _LONGEST_ANSWER_S = 0.05, 5
+
+
+@dataclass(eq=False, slots=True)
+class _Connection:
+    """One connection of an instance.
+
+    is_calling: it has sent a call, whose answer has not begun.
+    """
+
+    dependency: str
+    instance: int
+    number: int
+    is_calling: bool = False
+
+
+class DependencyProxies:
+    """All proxies of a run, in one thread. Close it.
+
+    unreachable: by dependency, why a connection to it has failed without a fault.
+    """
+
+    def __init__(self, server: ClusterServer) -> None:
+        self._server = server
+        self.unreachable: dict[str, str] = {}
+        self._numbers = itertools.count(1)
+        self._listeners: list[asyncio.Server] = []
+        self._serving: set[asyncio.Task[None]] = set()
+        self._waiting: set[_Connection] = set()
+        self._loop = asyncio.SelectorEventLoop()
+        self._thread = threading.Thread(target=self._loop.run_forever, name="fencepost proxies", daemon=True)
+        self._thread.start()
+
+    @property
+    def owes_answer(self) -> bool:
+        """Whether an instance waits for a connection, or for the start of an answer. Any thread may ask."""
+        return bool(self._waiting)
+
+    def listen(self, dependency: str, address: Address, instance: int) -> int:
+        """Open the proxy for one instance, and return its port. Raises InputError."""
+        opening = asyncio.start_server(partial(self._accept, dependency, address, instance), LOOPBACK, 0)
+        try:
+            self._listeners.append(asyncio.run_coroutine_threadsafe(opening, self._loop).result())
+        except OSError as error:
+            raise InputError(f"the proxy for {dependency} cannot listen on {LOOPBACK}: {error.strerror}") from None
+        return int(self._listeners[-1].sockets[0].getsockname()[1])
+
+    def close(self) -> None:
+        """Close all sockets. Do not hold the cluster's lock."""
+        asyncio.run_coroutine_threadsafe(self._close(), self._loop).result()
+        self._loop.call_soon_threadsafe(self._loop.stop)
+        self._thread.join()
+        self._loop.close()
+
+    async def _close(self) -> None:
+        for listener in self._listeners:
+            listener.close()
+        while tasks := asyncio.all_tasks() - {asyncio.current_task()}:
+            for task in self._serving:
+                task.cancel()
+            await asyncio.wait(tasks, timeout=_QUIET_S)
+
+    def _accept(
+        self,
+        dependency: str,
+        address: Address,
+        instance: int,
+        calls: asyncio.StreamReader,
+        client: asyncio.StreamWriter,
+    ) -> None:
+        connection = _Connection(dependency, instance, next(self._numbers))
+        task = self._loop.create_task(self._serve(connection, address, calls, client))
+        self._serving.add(task)
+        task.add_done_callback(self._serving.discard)
+
+    async def _serve(
+        self, connection: _Connection, address: Address, calls: asyncio.StreamReader, client: asyncio.StreamWriter
+    ) -> None:
+        try:
+            with _closing(client):
+                self._waiting.add(connection)
+                if self._fate(DependencyConnect, connection).is_cut:
+                    raise ConnectionRefusedError
+                answers, server = await self._connect(connection.dependency, address)
+                self._waiting.discard(connection)
+                with _closing(server):
+                    async with asyncio.TaskGroup() as directions:
+                        directions.create_task(self._pass_calls(connection, calls, server))
+                        directions.create_task(self._pass_answers(connection, answers, client))
+        except* OSError:
+            pass  # both ends have got a reset
+        finally:
+            self._waiting.discard(connection)
+
+    async def _connect(self, dependency: str, address: Address) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        try:
+            async with asyncio.timeout(_CONNECT_S):
+                return await asyncio.open_connection(address.host, address.port)
+        except OSError as error:
+            why = os.strerror(error.errno) if error.errno else "no connection"
+            self.unreachable[dependency] = "unknown host" if isinstance(error, socket.gaierror) else why
+            raise
+
+    async def _pass_calls(
+        self, connection: _Connection, calls: asyncio.StreamReader, server: asyncio.StreamWriter
+    ) -> None:
+        while data := await calls.read(_READ_BYTES):
+            if not connection.is_calling:
+                connection.is_calling = True
+                self._waiting.add(connection)
+                if self._fate(DependencyCall, connection).is_cut:
+                    raise ConnectionResetError
+            server.write(data)
+            await server.drain()
+        server.write_eof()
+
+    async def _pass_answers(
+        self, connection: _Connection, answers: asyncio.StreamReader, client: asyncio.StreamWriter
+    ) -> None:
+        while data := await answers.read(_READ_BYTES):
+            if connection.is_calling:
+                fate = self._fate(DependencyAnswer, connection)
+                if fate.is_cut:
+                    await _discard(answers)
+                    raise ConnectionResetError
+                await asyncio.sleep(fate.delay_us / 1_000_000)
+                connection.is_calling = False
+            client.write(data)
+            self._waiting.discard(connection)
+            await client.drain()
+        self._waiting.discard(connection)
+        client.write_eof()
+
+    def _fate(self, step: type[DependencyStep], connection: _Connection) -> Fate:
+        with self._server.locked() as execution:
+            if not execution.is_accepting:
+                return Fate(is_cut=True)
+            execution.take(Kind.DEPENDENCY, connection.number, [step.F, connection.instance, connection.dependency])
+            return execution.dependency_calls.last_fate
+
+
+@contextlib.contextmanager
+def _closing(end: asyncio.StreamWriter) -> Iterator[None]:
+    """Close a connection after the block; with a reset if that has failed."""
+    try:
+        yield
+    except BaseException:
+        break_connection(end)
+        raise
+    end.close()
+
+
+async def _discard(answers: asyncio.StreamReader) -> None:
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(_LONGEST_ANSWER_S):
+            while await asyncio.wait_for(answers.read(_READ_BYTES), _QUIET_S):
+                pass

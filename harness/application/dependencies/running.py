@@ -1,0 +1,107 @@
+"""The dependencies of one run: their servers, their proxies, and what they mean for the verdict."""
+
+import contextlib
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.dependencies.own_server import free_port, own_server
+from fencepost.harness.application.dependencies.proxy import DependencyProxies
+from fencepost.harness.application.deployment.addresses import Address
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.dependencies import Dependency
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.wire.server import LOOPBACK
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.vocabulary import DependencyCall, DependencyConnect
+
+
+class RunningDependencies:
+    """Starts the servers that have a command, and a proxy for each dependency and instance. Close it.
+
+    variables: those for the commands of the servers.
+    direct_variables: lead the setup and the checking commands past the proxies.
+    Raises InputError.
+    """
+
+    def __init__(self, server: ClusterServer, deployment: Deployment, variables: Mapping[str, str]) -> None:
+        self._server, self._instances = server, range(len(deployment.instances))
+        self.direct_variables: dict[str, str] = {}
+        self._dependencies: dict[str, Dependency] = {}
+        self._proxied: dict[tuple[str, int], Address] = {}
+        self._proxies: DependencyProxies | None = None
+        with contextlib.ExitStack() as opened:
+            for dependency in map(_with_port, deployment.dependencies):
+                self._dependencies[dependency.name] = dependency
+                self.direct_variables |= dependency.variables(dependency.address)
+                if dependency.command is not None:
+                    limit_s = deployment.timeout_us / 1_000_000
+                    opened.enter_context(own_server(dependency, {**variables, **self.direct_variables}, limit_s))
+            if self._dependencies:
+                self._proxies = opened.enter_context(contextlib.closing(DependencyProxies(server)))
+                for name, dependency in self._dependencies.items():
+                    for instance in self._instances:
+                        port = self._proxies.listen(name, dependency.address, instance)
+                        self._proxied[name, instance] = replace(dependency.address, host=LOOPBACK, port=port)
+            self._closing = opened.pop_all()
+
+    def close(self) -> None:
+        """Close the proxies, and stop the servers."""
+        self._closing.close()
+
+    @property
+    def owes_answer(self) -> bool:
+        """Whether an instance waits for a dependency, whose time is real. Any thread may ask, without a lock."""
+        return self._proxies is not None and self._proxies.owes_answer
+
+    def address_of(self, name: str, instance: int) -> str:
+        """Return the address of a proxy, in the form that the dependency's has. Raises InputError."""
+        require_dependency(name, list(self._dependencies))
+        if instance not in self._instances:
+            raise InputError(f"there is no instance {instance!r:.20}; the last is {self._instances[-1]}")
+        return self._proxied[name, instance].whole
+
+    def variables_of(self, instance: int) -> dict[str, str]:
+        """Return the environment that leads an instance to its proxies."""
+        found: dict[str, str] = {}
+        for name, dependency in self._dependencies.items():
+            found |= dependency.variables(self._proxied[name, instance])
+        return found
+
+    def note_gaps(self, course: Course) -> None:
+        """Note the dependencies that were out of reach, or that the application did not reach through their proxies."""
+        if self._proxies is None:
+            return
+        events = self._server.execution.recorder.events
+        used = {
+            one.key
+            for one in events
+            if isinstance(one, DependencyCall) or (isinstance(one, DependencyConnect) and one.cut)
+        }
+        for name, dependency in self._dependencies.items():
+            if why := self._proxies.unreachable.get(name):
+                course.environment_gap = f"dependency {name} could not be reached at {dependency.address} ({why})"
+                course.gaps.append(
+                    Gap(GapKind.ENVIRONMENT, f"{course.environment_gap}; start it, or correct its address")
+                )
+            elif name not in used and not course.failures:
+                advice = f"it must take the address from {dependency.variable or f'{{{name}}}'}"
+                never = f"the application never called dependency {name} through its proxy"
+                course.gaps.append(Gap(GapKind.NOT_CHECKED, f"{never}; {advice}"))
+
+
+def require_dependency(name: str | None, known: Sequence[str]) -> None:
+    """Raise InputError unless there is this dependency; with None, any."""
+    if not known:
+        raise InputError("the application has no dependency; add [dependency.NAME] with its address to fencepost.toml")
+    if name is not None and name not in known:
+        raise InputError(f"there is no dependency {name!r:.60}; {did_you_mean(str(name), known)}")
+
+
+def _with_port(dependency: Dependency) -> Dependency:
+    if dependency.address.port:
+        return dependency
+    with free_port() as port:
+        return replace(dependency, address=replace(dependency.address, port=port))

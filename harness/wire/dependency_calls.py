@@ -1,0 +1,71 @@
+"""Decides what the faults do to each call to a dependency, and records it. A replay needs no dependency."""
+
+from typing import NamedTuple
+
+from fencepost.harness.wire.gateway import ApplicationHost
+from fencepost.histories.vocabulary import DependencyAnswer, DependencyCall, DependencyConnect
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.nemesis.core.events import CALLED, CALLING
+from fencepost.nemesis.kinds.dependencies import CallFault, LoseAnswers, RefuseCalls, SlowCalls
+
+#: The point that each step reaches, by the `f` of its event.
+POINTS = {DependencyCall.F: CALLING, DependencyAnswer.F: CALLED}
+
+
+class Fate(NamedTuple):
+    """What the proxy must do with a step.
+
+    is_cut: reset the connection, and pass nothing on.
+    delay_us: otherwise, wait this long first.
+    """
+
+    is_cut: bool = False
+    delay_us: int = 0
+
+
+class DependencyCalls:
+    """The active faults of `nemesis.kinds.dependencies`.
+
+    last_fate: that of the last step.
+    """
+
+    def __init__(self, cluster: SimulatedCluster) -> None:
+        self._cluster = cluster
+        self._active: dict[int, CallFault] = {}
+        self.last_fate = Fate()
+
+    def begin(self, index: int, fault: CallFault) -> None:
+        """Activate the fault with this position in the schedule."""
+        self._active[index] = fault
+
+    def end(self, index: int) -> CallFault:
+        """Deactivate a fault, and return it."""
+        return self._active.pop(index)
+
+    def take(self, step: str, host: ApplicationHost, dependency: str, connection: int) -> None:
+        """Decide and record a step, given by the `f` of its event. A fault that it triggers can hit it."""
+        cluster, probes = self._cluster, host.scheduler.probes
+        if step in POINTS and probes is not None:
+            for point in (POINTS[step], f"{POINTS[step]}:{dependency}"):
+                probes.reached(point, host.node_id, host.node_id, None)
+            cluster.run_until(cluster.now_us)
+        fate = self.last_fate = self._fate(step, host, dependency)
+        value = {"instance": host.index, "connection": connection}
+        if fate.is_cut:
+            value["cut"] = True
+        if fate.delay_us:
+            value["delay_us"] = fate.delay_us
+        cluster.recorder.observe(cluster.now_us, step, host.node_id, dependency, value, None, None)
+
+    def _fate(self, step: str, host: ApplicationHost, dependency: str) -> Fate:
+        def hitting(kind: str) -> list[CallFault]:
+            active = [one for one in self._active.values() if one.fault.kind == kind]
+            return [one for one in active if one.hits(host.node_id, dependency, step != DependencyConnect.F)]
+
+        if not host.running:
+            return Fate(is_cut=True)
+        if step != DependencyAnswer.F:
+            return Fate(is_cut=bool(hitting(RefuseCalls.name)))
+        if hitting(LoseAnswers.name):
+            return Fate(is_cut=True)
+        return Fate(delay_us=max((one.fault.delay_us or 0 for one in hitting(SlowCalls.name)), default=0))

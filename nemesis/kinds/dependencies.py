@@ -1,0 +1,102 @@
+"""Faults between a real application and a server that it depends on, such as its database.
+
+Without `dependency` they hit all dependencies, and without a target all instances. Like a fault of the protocol, each
+is recorded when it first hits a call, and as skipped if it ends before that.
+"""
+
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+
+
+class CallFault:
+    """A fault of dependencies, from its beginning to its end.
+
+    hosts: the nodes of the instances whose calls it hits.
+    """
+
+    def __init__(self, injection: Injection, hosts: list[int]) -> None:
+        self.fault, self.hosts = injection.fault, hosts
+        self.times_met = 0
+        self._injection = injection
+        self._calls = 0
+        self._end_us = injection.cluster.now_us + self.fault.duration_us
+
+    def hits(self, host: int, dependency: str, is_call: bool) -> bool:
+        """Return whether it hits a step, and count that. It ends when it has hit `times` times.
+
+        is_call: False for the opening of a connection, which `call` does not count.
+        """
+        if host not in self.hosts or self.fault.dependency not in (None, dependency):
+            return False
+        if is_call:
+            self._calls += 1
+        if self._calls < (self.fault.call or 0):
+            return False
+        self.times_met += 1
+        if self.times_met == 1:
+            left_us = self._end_us - self._injection.cluster.now_us
+            # It has no links, so the rules about Kafka excuse nothing for it.
+            self._injection.record(self.hosts, [], duration_us=left_us, dependency=dependency)
+        if self.times_met == self.fault.times:
+            self._injection.end_early()
+        return True
+
+
+class DependencyKind(Kind):
+    """A kind that the proxies in front of the dependencies carry out."""
+
+    plane = "dependency"
+    has_target = False
+    ignores = ("target",)
+    may = ("dependency", "call", "times")
+    only_if_named = True
+
+    def inject(self, injection: Injection) -> None:
+        cluster, target = injection.cluster, injection.fault.target
+        nodes = injection.resolve(target) if target else cluster.client_ids
+        hosts = [node for node in nodes if node in cluster.client_ids]
+        if cluster.dependency_faults is None:
+            injection.skip("only a real application has dependencies; use this fault with `fencepost exec`")
+        elif not hosts:
+            injection.skip("no instance of the application fits the target")
+        else:
+            injection.is_injected = True
+            cluster.dependency_faults.begin(injection.index, CallFault(injection, hosts))
+
+    def undo(self, injection: Injection) -> None:
+        assert injection.cluster.dependency_faults is not None
+        if not injection.cluster.dependency_faults.end(injection.index).times_met:
+            injection.skip(f"no call to {injection.fault.dependency or 'a dependency'} came that it could hit")
+
+
+@kind
+class RefuseCalls(DependencyKind):
+    """Each new connection to a dependency is reset, and each open one at its next call. The call has no effect.
+
+    Stands for: a database that restarts or fails over.
+    """
+
+    name = "refuse-calls"
+    description = "{dependency} refused the calls of {nodes}"
+
+
+@kind
+class SlowCalls(DependencyKind):
+    """Each call to a dependency takes effect at once, and its answer comes `delay_us` late.
+
+    Stands for: an overloaded database, whose clients time out although their writes succeed.
+    """
+
+    name = "slow-calls"
+    needs = ("delay_us",)
+    description = "{dependency} answered {nodes} late by {delay_us}"
+
+
+@kind
+class LoseAnswers(DependencyKind):
+    """Each call to a dependency takes effect, and the connection is reset in place of its answer.
+
+    Stands for: a connection that breaks between a COMMIT and its acknowledgement.
+    """
+
+    name = "lose-answers"
+    description = "an answer of {dependency} to {nodes} was lost"
