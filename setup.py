@@ -1,6 +1,6 @@
 """The parts of the build that depend on the checkout: the locations of the packages, and the optional C extensions.
 
-The extensions are the linearizability search and, on Linux, the library that is preloaded into real servers.
+The extensions are the linearizability search and, on Linux, the libraries for real servers and for --skip-waits.
 
 Git on Windows and the source distribution lack the symbolic links in src/fencepost. The packages are then taken
 from the links' targets, so that such a checkout installs the same files.
@@ -16,21 +16,19 @@ SOURCE = Path("src/fencepost")
 
 unlinked = [folder for folder in FOLDERS if not (SOURCE / folder).is_dir()]
 below = find_namespace_packages(include=[pattern for folder in unlinked for pattern in (folder, f"{folder}.*")])
-native = Path("" if "checkers" in unlinked else SOURCE, "checkers/linearizability/native")
-preload = Path("" if "harness" in unlinked else SOURCE, "harness/real/hosts/preload.c")
 
-extensions = [
-    Extension(
-        "fencepost.checkers.linearizability._search",
-        sources=sorted(path.as_posix() for path in native.glob("*.c")),
-        depends=sorted(path.as_posix() for path in native.glob("*.h")),
-        optional=True,
-    )
-]
+
+def extension(name: str, folder: str, libraries: list[str]) -> Extension:
+    """Return an optional extension with the C files of a folder."""
+    path = Path("" if folder.split("/")[0] in unlinked else SOURCE, folder)
+    sources, headers = (sorted(file.as_posix() for file in path.glob(pattern)) for pattern in ("*.c", "*.h"))
+    return Extension(f"fencepost.{name}", sources, depends=headers, libraries=libraries, optional=True)
+
+
+extensions = [extension("checkers.linearizability._search", "checkers/linearizability/native", [])]
 if sys.platform == "linux":
-    extensions.append(
-        Extension("fencepost.harness.real.hosts._preload", [preload.as_posix()], libraries=["dl"], optional=True)
-    )
+    extensions.append(extension("harness.real.hosts._preload", "harness/real/hosts", ["dl"]))
+    extensions.append(extension("harness.skipping._clock", "harness/skipping/native", ["dl", "pthread", "rt"]))
 
 setup(
     packages=[*find_namespace_packages("src"), *(f"fencepost.{package}" for package in below)],

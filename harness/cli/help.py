@@ -9,7 +9,7 @@ FIRST, OTHER = "Start with", "Other options"
 #: The options of each purpose, in the order in which the sections are printed.
 _PURPOSES = {
     "Your program": "config init topic feed setup instances restarts grace-period until-caught-up python "
-    "client-property virtual-time",
+    "client-property virtual-time skip-waits",
     "Reading the history": "format field function only per-key",
     "What is checked": "pipeline key expect input-ids output-ids verify allow recover-within strict must-survive "
     "must-stay-writable assume migration topics partitions model models level initial option engine",

@@ -12,11 +12,11 @@ import contextlib
 import selectors
 import socket
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol, Self
 
+from fencepost.harness.runtime.clock import Clock
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.security.tls import ABANDONED, CLIENT_NAME, Authority, TlsConnection
@@ -78,6 +78,7 @@ class WireServer:
     host: the address to listen on.
     advertised_host: the one that clients are given, if it differs.
     port: the first of consecutive ports, one for each instance and broker; 0 takes free ones.
+    clock: that of the clients, if it is not the machine's. The server closes it.
     authority: set it before `start` to make clients use TLS.
     watchers: by instance. They do not see Fencepost's own connections.
     error: the exception that stopped the cluster, if any. It is a bug in Fencepost.
@@ -87,8 +88,14 @@ class WireServer:
     is_real_time = True
 
     def __init__(
-        self, spec: WireSpec | WireExecution, host: str = LOOPBACK, port: int = 0, advertised_host: str | None = None
+        self,
+        spec: WireSpec | WireExecution,
+        host: str = LOOPBACK,
+        port: int = 0,
+        advertised_host: str | None = None,
+        clock: Clock | None = None,
     ) -> None:
+        self.clock = clock or Clock()
         self.execution = WireExecution(spec) if isinstance(spec, WireSpec) else spec
         self.lag = Lag()
         self.error: Exception | None = None
@@ -205,8 +212,8 @@ class WireServer:
         with (
             self.connect(instance, broker_id) as connection,
             connection.makefile("rb") as responses,
+            self.clock.limiting(connection, timeout_s),
         ):
-            connection.settimeout(timeout_s)
             connection.sendall(request)
             length = int.from_bytes(head := responses.read(4))
             response = responses.read(length)
@@ -216,15 +223,15 @@ class WireServer:
 
     def monotonic_s(self) -> float:
         """Return the time by which clients wait."""
-        return time.monotonic()
+        return self.clock.monotonic_ns() / 1e9
 
     def time_ms(self) -> int:
         """Return the clients' wall clock."""
-        return time.time_ns() // 1_000_000
+        return self.clock.time_ns() // 1_000_000
 
     def sleep(self, seconds: float) -> None:
         """Let this much time pass."""
-        time.sleep(seconds)
+        self.clock.sleep(seconds)
 
     def in_background(self, work: Callable[[], None]) -> threading.Thread:
         """Begin work that waits only in `sleep` and `ask`."""
@@ -237,14 +244,14 @@ class WireServer:
     def _set_clock(self) -> None:
         """Make the current virtual time the current real time."""
         self._clock_set_us = self.execution.cluster.now_us
-        self._zero_us = time.monotonic_ns() // 1000 - self._clock_set_us
+        self._zero_us = self.clock.monotonic_ns() // 1000 - self._clock_set_us
         self.execution.take(Kind.CLOCK, data=self.time_ms())
 
     def _now_us(self) -> int:
-        return time.monotonic_ns() // 1000 - self._zero_us
+        return self.clock.monotonic_ns() // 1000 - self._zero_us
 
     def _next_real_us(self) -> int:
-        """Return when the next event is due, on the machine's monotonic clock."""
+        """Return when the next event is due, on the clients' monotonic clock."""
         return self.execution.cluster.simulation.scheduler.next_us + self._zero_us
 
     def _catch_up(self, due_us: int | None = None) -> None:
@@ -287,7 +294,7 @@ class WireServer:
                     self._send_output()
                     self._update_ports()
                     sleep_us, self._wakes_us = scheduler.next_us - self._now_us(), self._next_real_us()
-                ready = self._selector.select(max(0, sleep_us) / 1_000_000)
+                ready = self.clock.select(self._selector, max(0, sleep_us) / 1_000_000)
         except Exception as error:
             with self._lock:
                 self.error = error
@@ -308,6 +315,7 @@ class WireServer:
     def _add_port(self, instance: int, broker_id: int) -> _Port:
         bound = self._bound(self._first_port and self._first_port + len(self._ports))
         port = self._ports[instance, broker_id] = _Port(instance, broker_id, bound, bound.getsockname()[1])
+        self.clock.on_port(port.number)
         self.execution.take(Kind.ADDRESS, data=[instance, broker_id, self._advertised_host, port.number])
         return port
 
@@ -366,6 +374,7 @@ class WireServer:
             return
         with contextlib.suppress(OSError):
             accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.clock.on_connection(accepted)
         self._add_client(accepted, port, None if self.authority is None else TlsConnection(self.authority))
 
     def _add_client(
@@ -456,3 +465,4 @@ class WireServer:
         self._woken.close()
         self._waker.close()
         self._selector.close()
+        self.clock.close()

@@ -90,7 +90,9 @@ KEYS: dict[str, Key] = {
     "faults": Key(lambda value: ",".join(values.words(value))),
     **dict.fromkeys(("dask", "keep", "time-limit", "budget"), Key(values.word)),
     **dict.fromkeys(("runs", "first", "jobs"), Key(values.number)),
-    **dict.fromkeys(("virtual-time", "until-failure", "resume", "shrink", "verbose", "json"), Key(values.flag)),
+    **dict.fromkeys(
+        ("virtual-time", "skip-waits", "until-failure", "resume", "shrink", "verbose", "json"), Key(values.flag)
+    ),
 }
 #: The options that say the opposite of a key.
 _NEGATIONS = {"no-records": "records", "no-shrink": "shrink"}

@@ -31,6 +31,21 @@ class Verification(NamedTuple):
     is_assertion: bool = False
 
 
+class Durations(NamedTuple):
+    """How long a run took whose waits were skipped.
+
+    clock_us: on the clock of its programs.
+    real_us: on that of the machine.
+    real_rate_us: the part of both in which the clock could not jump.
+    reason: the main reason for that part, unless it is short.
+    """
+
+    clock_us: int
+    real_us: int
+    real_rate_us: int
+    reason: str | None
+
+
 @dataclass(slots=True)
 class Course:
     """What became of a deployment in one run."""
@@ -67,6 +82,8 @@ class Course:
     #: It ran inside the simulation, and was stopped with this message for what cannot be simulated.
     is_virtual: bool = False
     unsupported: str | None = None
+    #: None unless its waits were skipped.
+    durations: Durations | None = None
     #: Ctrl-C has ended it.
     is_interrupted: bool = False
     #: A seed has chosen when its faults come, so they may come at its very end.

@@ -250,6 +250,10 @@ class Supervisor(ABC):
                 self._signal(instance, signal.SIGKILL if instance.is_killed else signal.SIGSTOP)
         self._on_processes_changed()
 
+    def _wait_for_exit(self, process: Process, deadline_s: float) -> int:
+        """Return the exit code. Raises TimeoutExpired."""
+        return process.wait(max(0.0, deadline_s - self._server.monotonic_s()))
+
     def _end_processes(self) -> None:
         instances = self._instances.values()
         for instance in instances:
@@ -258,7 +262,7 @@ class Supervisor(ABC):
         for instance in instances:
             if instance.process is not None:
                 with contextlib.suppress(subprocess.TimeoutExpired):
-                    code = instance.process.wait(max(0.0, deadline - self._server.monotonic_s()))
+                    code = self._wait_for_exit(instance.process, deadline)
                     if code not in (0, -signal.SIGTERM, 128 + signal.SIGTERM) and not (
                         instance.is_killed or self.failures
                     ):

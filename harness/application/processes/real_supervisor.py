@@ -9,9 +9,7 @@ import os
 import secrets
 import signal
 import subprocess
-import sys
 import threading
-import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -38,7 +36,9 @@ _POLL_S = 0.1
 _CONTROL_S = 20
 _MARK = "FENCEPOST_EXEC"
 #: Kills the groups whose ids it has read once its input ends, as it does even if Fencepost is killed.
-_WATCHDOG = 'groups=; while read -r line; do groups=$line; done; [ -z "$groups" ] || kill -KILL $groups'
+#: Then it kills the processes that have left their groups, by the variable in $0.
+_WATCHDOG = """groups=; while read -r line; do groups=$line; done; [ -z "$groups" ] || kill -KILL $groups
+[ -d /proc/self ] && kill -KILL $(grep -lsF "$0" /proc/[0-9]*/environ | cut -d/ -f3)"""
 
 
 class RealSupervisor(Supervisor):
@@ -47,12 +47,12 @@ class RealSupervisor(Supervisor):
     def __init__(
         self, server: WireServer, command: Command, numbers: Sequence[int], variables: Mapping[str, str]
     ) -> None:
-        self._mark = secrets.token_hex(8)
+        self._mark, self._clock = secrets.token_hex(8), server.clock
         mark = f"{_MARK}={self._mark}".encode()
         self._watches = {number: SurvivorWatch(server, number, mark, command.controls) for number in numbers}
         #: The instances for whose process the command `kill` has yet to run, and those that `pause` has paused.
         self._to_kill, self._to_resume = set[int](), set[int]()
-        self._is_due, self._is_over = threading.Event(), threading.Event()
+        self._is_due, self._is_over = self._clock.new_event(), self._clock.new_event()
         with server.locked():
             super().__init__(server, command, numbers, variables)
             for index, watch in self._watches.items():
@@ -61,7 +61,8 @@ class RealSupervisor(Supervisor):
         self._lines: dict[int, LinePipe] = {}
         self._thread = threading.Thread(target=self._run, name="fencepost supervisor", daemon=True)
         self._watchdog = subprocess.Popen(
-            ["/bin/sh", "-c", _WATCHDOG],
+            ["/bin/sh", "-c", _WATCHDOG, mark],
+            env={**os.environ, **self._clock.with_clock({})},
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
@@ -75,8 +76,10 @@ class RealSupervisor(Supervisor):
 
     @property
     def starved_share(self) -> float:
-        now_s, running = time.monotonic(), [(one.process, one.started_s) for one in self._instances.values()]
-        return max((_cpu_wait_s(one.pid) / (now_s - since_s) for one, since_s in running if one is not None), default=0)
+        now_s, running = self._server.monotonic_s(), [(one.process, one.started_s) for one in self._instances.values()]
+        shares = [_cpu_wait_s(one.pid) / max(_POLL_S, now_s - since_s) for one, since_s in running if one is not None]
+        # Waiting for a CPU takes time only while the clock runs at the real rate.
+        return max(shares, default=0) * self._clock.real_share
 
     def signalled(self) -> list[Signalled]:
         self._look_for_survivors()
@@ -112,7 +115,6 @@ class RealSupervisor(Supervisor):
             self._ask_for_stacks()
             self._end_processes()
             self._decide_faults()
-            _kill_marked(f"{_MARK}={self._mark}".encode())
             self._on_processes_changed()
             self._watchdog.communicate()
             self._tail.close()
@@ -122,8 +124,13 @@ class RealSupervisor(Supervisor):
             return
         for instance in self._instances.values():
             if instance.number in self.stuck and instance.number in self.running and instance.process is not None:
-                self._note_waits(instance.number, dump_stacks(instance.process.pid, self._tail))
+                self._note_waits(instance.number, dump_stacks(instance.process.pid, self._tail, self._clock))
                 instance.is_killed |= not instance.is_running
+
+    def _wait_for_exit(self, process: Process, deadline_s: float) -> int:
+        while process.poll() is None and self._server.monotonic_s() < deadline_s:
+            self._server.sleep(_POLL_S / 5)
+        return process.wait(0)
 
     def _run(self) -> None:
         while not (self._is_closing or self.has_ended):
@@ -145,20 +152,20 @@ class RealSupervisor(Supervisor):
 
     def _decide_faults(self) -> None:
         """Wait for the evidence about the last faults. The processes outside the groups still run."""
-        deadline_s = time.monotonic() + self._command.grace_us / 1_000_000
+        deadline_s = self._server.monotonic_s() + self._command.grace_us / 1_000_000
         for instance in self._instances.values():
             while instance.stop is not None and instance.stop.miss is None:
                 with self._server.locked():
                     if not self._watches[instance.number].is_connected:
                         break
-                if time.monotonic() > deadline_s:
+                if self._server.monotonic_s() > deadline_s:
                     instance.stop.miss = Miss.SURVIVED
-                time.sleep(_POLL_S)
+                self._server.sleep(_POLL_S)
         with self._server.locked():
             for watch in self._watches.values():
                 watch.stop_holding()
         while self._look_for_survivors():
-            time.sleep(_POLL_S)
+            self._server.sleep(_POLL_S)
         with self._server.locked():
             for watch in self._watches.values():
                 watch.close()
@@ -191,7 +198,7 @@ class RealSupervisor(Supervisor):
             watch.before_start()
         process = start_program(
             words,
-            {**with_probe(variables), _MARK: self._mark},
+            {**self._clock.with_clock(with_probe(variables)), _MARK: self._mark},
             cwd=self._command.directory,
             stdin=None if has_input else subprocess.DEVNULL,
             stdout=stdout,
@@ -255,13 +262,3 @@ def _cpu_wait_s(pid: int) -> float:
             with contextlib.suppress(FileNotFoundError):
                 longest_s = max([longest_s, *map(_cpu_wait_s, map(int, (task / "children").read_text().split()))])
     return longest_s
-
-
-def _kill_marked(mark: bytes) -> None:
-    """Kill the processes that have inherited this variable from an instance."""
-    if sys.platform != "linux":
-        return
-    for path in Path("/proc").glob("[0-9]*/environ"):
-        with contextlib.suppress(OSError):
-            if mark in path.read_bytes().split(b"\0"):
-                os.kill(int(path.parent.name), signal.SIGKILL)

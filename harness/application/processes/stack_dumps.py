@@ -3,12 +3,12 @@
 import contextlib
 import os
 import signal
-import time
 from collections.abc import Mapping
 from pathlib import Path
 
 from fencepost.harness.application.processes.output_tail import OutputTail
 from fencepost.harness.application.processes.socket_holders import PROC, members
+from fencepost.harness.runtime.clock import Clock
 
 #: The module through which Python answers.
 PROBE = Path(__file__).with_name("probe") / "sitecustomize.py"
@@ -24,7 +24,7 @@ def with_probe(variables: Mapping[str, str]) -> dict[str, str]:
     return {**variables, "PYTHONPATH": os.pathsep.join(filter(None, (str(PROBE.parent), path)))}
 
 
-def dump_stacks(group: int, tail: OutputTail) -> str:
+def dump_stacks(group: int, tail: OutputTail, clock: Clock) -> str:
     """Return what the processes of a group print when they are asked. A Go program exits with that."""
     with tail.diverted() as dump, contextlib.suppress(OSError):
         os.killpg(group, signal.SIGURG)
@@ -33,7 +33,7 @@ def dump_stacks(group: int, tail: OutputTail) -> str:
                 os.kill(pid, signal.SIGQUIT)
         for _ in range(_LOOKS):
             size = len(dump)
-            time.sleep(_SILENCE_S)
+            clock.sleep(_SILENCE_S)
             if len(dump) == size > 0:
                 break
     return dump.decode(errors="replace")
@@ -41,6 +41,13 @@ def dump_stacks(group: int, tail: OutputTail) -> str:
 
 def _dumps_on_quit(pid: int) -> bool:
     """Whether it is a JVM or a Go program. SIGQUIT would end any other without a word. `go run` ignores it."""
-    with contextlib.suppress(OSError), (PROC / f"{pid}/exe").open("rb") as program:
-        return _GO_NOTE in program.read(_NOTES_BYTES) or b"/libjvm.so" in (PROC / f"{pid}/maps").read_bytes()
+    with contextlib.suppress(OSError):
+        return is_go(PROC / f"{pid}/exe") or b"/libjvm.so" in (PROC / f"{pid}/maps").read_bytes()
+    return False
+
+
+def is_go(program: Path) -> bool:
+    """Return whether a file is a program that Go has built."""
+    with contextlib.suppress(OSError), program.open("rb") as file:
+        return _GO_NOTE in file.read(_NOTES_BYTES)
     return False

@@ -101,7 +101,7 @@ class SurvivorWatch:
         """
         if self._group is None or self._down is not None:
             return
-        now_s = time.monotonic()
+        now_s = self._server.monotonic_s()
         self._down = _Kill(fault, self._group, has_process, now_s + _EXIT_S, now_s + _GRACE_S)
         self._pause, self._examines_next = None, True
         self._kills.append(self._down)
@@ -110,7 +110,7 @@ class SurvivorWatch:
 
     def on_pause(self, fault: Signalled) -> None:
         """Note that the group has got SIGSTOP."""
-        self._pause = _Pause(fault, time.monotonic())
+        self._pause = _Pause(fault, self._server.monotonic_s())
         if self._controls.pause is not None:
             self._check_own_pause(fault)
             return
@@ -131,7 +131,7 @@ class SurvivorWatch:
         if kill is not None and kill.fault.miss is None:
             with contextlib.suppress(OSError):
                 kill.held.append(connection.dup())
-            kill.deadline_s = time.monotonic() + _GRACE_S
+            kill.deadline_s = self._server.monotonic_s() + _GRACE_S
 
     def on_data(self, connection: socket.socket) -> None:
         """Note that a client has sent something."""
@@ -154,7 +154,7 @@ class SurvivorWatch:
             if kill.held:
                 self._check(kill)
         pause = self._pause
-        if pause is not None and not pause.is_drained and time.monotonic() > pause.began_s + _STOP_S:
+        if pause is not None and not pause.is_drained and self._server.monotonic_s() > pause.began_s + _STOP_S:
             pause.is_drained = not any(map(_has_unread, self._server.sockets_of(self._instance)))
 
     @property
@@ -203,7 +203,7 @@ class SurvivorWatch:
 
     def _check(self, kill: _Kill) -> None:
         # The order matters: a group that is gone now has closed its connections before they are read below.
-        now_s = time.monotonic()
+        now_s = self._server.monotonic_s()
         if now_s < kill.latest_s and is_group_alive(kill.group):
             kill.deadline_s = now_s + _GRACE_S
         for connection in list(kill.held):

@@ -10,6 +10,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.harness.analysis.coverage import checked_words
+from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.terminal import guarantees, output
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.screen import Screen
@@ -102,6 +103,7 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
     screen.listed("checked", subjects, Rank.DETAIL if has_failed else Rank.NOTE)
     restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
     screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], Rank.FAULTS)
+    add_durations(screen, [about])
 
 
 def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:

@@ -237,6 +237,7 @@ def check_application(
         "requests_used": sorted(course.used_apis),
         "faults_from_us": course.faults_from_us,
         "virtual_time": course.is_virtual,
+        "skip_waits": course.durations and course.durations._asdict(),
         "unsupported": course.unsupported,
         "not_connected": course.not_connected,
         "max_lag_us": lag.max_us,

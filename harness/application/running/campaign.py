@@ -98,7 +98,7 @@ class ApplicationSubject:
         return self.reference.run(GENERATED, seed, faults)._replace(is_quiet=True)
 
     def run_seed(self, config: CampaignConfig, seed: int) -> SeedOutcome:
-        if not self.plan.is_exact and (place := seed - config.first) < config.jobs:
+        if self.plan.minds_load and (place := seed - config.first) < config.jobs:
             time.sleep(place * min(_START_GAP_S, _ALL_STARTS_S / config.jobs))
         began_s, cpu_s = time.monotonic(), time.process_time()
         with ending_cleanly():
@@ -152,7 +152,7 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
 
 def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
     data, about = result.data, result.data["application"]
-    extra = {name: about[name] for name in ("checked", "not_checked", "faults", "refusals", *TOTALS)}
+    extra = {name: about[name] for name in ("checked", "not_checked", "faults", "refusals", "skip_waits", *TOTALS)}
     return SeedOutcome(
         run.seed,
         result.run.verdict,

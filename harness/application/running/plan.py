@@ -8,7 +8,7 @@ import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
 from fencepost.harness.application.deployment.course import Outputs
@@ -63,6 +63,8 @@ Perform = Callable[["Plan", Run, ProgressListener], ApplicationResult]
 class Time:
     """What depends on the time in which the application runs. This is real time; `harness.virtual` has the other."""
 
+    skips_waits: ClassVar[bool] = False
+
     def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run. Raises InputError."""
         return DeployedCluster(deployment, run.seed, run.baseline, run.directory)
@@ -106,6 +108,11 @@ class Plan:
     def needs_baseline(self) -> bool:
         """Whether the outputs are compared with those of runs without faults."""
         return self.deployment.expected.needs_baseline
+
+    @property
+    def minds_load(self) -> bool:
+        """Whether the time of a run passes while it waits for a CPU."""
+        return not (self.is_exact or self.time.skips_waits)
 
     def new_cluster(self, run: Run, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run, not yet started. Raises InputError."""

@@ -71,6 +71,11 @@ CLUSTER = (
     *shared.VERDICT,
 )
 CAMPAIGN = (
+    Option(
+        "--skip-waits/--no-skip-waits",
+        FLAG,
+        "Let the clock jump whenever the programs and the cluster sleep. For Linux.",
+    ),
     Option("--virtual-time", FLAG, "Run a Python program that uses asyncio inside the simulation: fast, and exact."),
     Option("--runs", IntRange(1, 50), "Run a campaign of this many seeds, after one run without faults."),
     shared.FIRST.here(unset="--seed", default=None),
@@ -229,23 +234,21 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
     """
     from fencepost.harness.application.running.series import NO_FAULTS, ScheduleRunner
     from fencepost.harness.cli.commands import application_campaign, application_output
+    from fencepost.harness.cli.commands.application_clock import on_its_clock, suggesting_skips
     from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.terminal.junit import remove_junit
 
     schedules = options.get("schedules", [])
-    if options["virtual_time"]:
-        from fencepost.harness.virtual.virtual_time import in_virtual_time
-
-        plan = in_virtual_time(plan, sys.argv[1:])
-    else:
+    plan = on_its_clock(plan, options, sys.argv[1:])
+    if not plan.is_exact:
         refuse(["dask"], "use it with --virtual-time")
     if (instead := click.get_current_context().obj) is not None:  # `replay` has read a stored command line
         return int(instead(plan))
-    with interruptible():
+    with interruptible(), suggesting_skips(plan, options):
         if is_campaign(options):
             return application_campaign.run_and_print(plan, schedules, options, report)
         # A failure in virtual time is shrunk without a campaign too.
-        allowed = ("virtual_time", "shrinks", "budget") if plan.is_exact else ()
+        allowed = ("skip_waits", *(("virtual_time", "shrinks", "budget") if plan.is_exact else ()))
         refuse([option.name for option in CAMPAIGN if option.name not in allowed], "use it with --runs")
         is_quiet = len(schedules) > 1 and not options["verbose"]
         series = ScheduleRunner(plan, options["seed"], lambda: remove_junit(options["junit"]), is_quiet=is_quiet)

@@ -11,6 +11,7 @@ from typing import Any
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.deployment.scenarios import Schedule
 from fencepost.harness.application.results import summary
+from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, applicable
@@ -152,6 +153,7 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
     screen.listed("runs", [runs], Rank.RUN)
+    add_durations(screen, (outcome.extra for outcome in campaign.all_outcomes()))
     if late := sum(bool(outcome.extra.get("repeated_for_load")) for outcome in campaign.all_outcomes()):
         screen.caveats("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])
     faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())

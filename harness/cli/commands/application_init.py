@@ -16,6 +16,7 @@ from fencepost.harness.application.deployment.security import Users
 from fencepost.harness.application.processes import output_tail
 from fencepost.harness.application.running.discovery import Discovery, discover
 from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.cli.commands.application_clock import on_its_clock
 from fencepost.harness.cli.options import typed_parameters
 from fencepost.harness.cli.values import TIME
 from fencepost.harness.real.system.signals import interruptible
@@ -23,7 +24,6 @@ from fencepost.harness.terminal import output
 from fencepost.harness.terminal.layout import Rank
 from fencepost.harness.terminal.progress import Progress
 from fencepost.harness.terminal.screen import Screen
-from fencepost.harness.virtual.virtual_time import in_virtual_time
 from fencepost.histories.durations import duration
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.escaping import printable
@@ -41,7 +41,7 @@ def write_file(plan: Plan, options: Mapping[str, Any]) -> int:
     if path.absolute().parent.resolve() != Path.cwd():
         raise InputError(f"--config {path}: the commands of a file run in its folder, so run --init there")
     with interruptible(), Progress() as watch:
-        seen = discover(in_virtual_time(plan) if options["virtual_time"] else plan, options["seed"], watch)
+        seen = discover(on_its_clock(plan, options), options["seed"], watch)
     if not (seen.read or seen.written):
         seen.failures.append("the command read and wrote no topic; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS")
         _print(None, seen, options)

@@ -10,6 +10,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.policy.causes import ALLOWED
 from fencepost.harness.application.results import summary
+from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import NOT_APPLICABLE, Outcome, combine
@@ -178,6 +179,7 @@ def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Col
     output.add_tolerated(screen, "valid", (loss for run in runs for loss in run["excused"]))
     summary.add_not_checked(screen, about)
     screen.listed("checked", [summary.totals_words(about)])
+    add_durations(screen, about)
 
 
 def _by_reason(outcomes: Iterable[Outcome]) -> str:

@@ -1,0 +1,24 @@
+"""The rows that tell how much waiting `--skip-waits` has saved."""
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from fencepost.harness.application.deployment.course import Durations
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.screen import Screen
+from fencepost.histories.durations import rough_duration
+
+
+def add_durations(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
+    """Add both durations of these runs together, and the main reason if the clock could not jump.
+
+    runs: the field `application` of each.
+    """
+    skipped = [Durations(**run["skip_waits"]) for run in runs if run.get("skip_waits")]
+    if not skipped:
+        return
+    clock_us, real_us = sum(one.clock_us for one in skipped), sum(one.real_us for one in skipped)
+    lines = [f"{rough_duration(clock_us)} on the programs' clock, {rough_duration(real_us)} in real time"]
+    if reason := max(skipped, key=lambda one: one.real_rate_us).reason:
+        lines.append(f"{rough_duration(sum(one.real_rate_us for one in skipped))} not skipped: {reason}")
+    screen.listed("time", lines, Rank.CAVEAT if reason else Rank.NEXT_STEP)

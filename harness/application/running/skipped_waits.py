@@ -1,0 +1,87 @@
+"""Turns the plan of an application into one whose runs skip their waits."""
+
+import time
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
+from fencepost.harness.application.deployment.course import Durations
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.processes.stack_dumps import is_go
+from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.harness.skipping.clock import SkippingClock
+from fencepost.harness.skipping.support import library, why_unsupported
+from fencepost.harness.wire.server import WireServer
+from fencepost.harness.wire.spec import WireSpec
+
+#: Less time at the real rate is not worth a line.
+_NOTABLE_NS = 2_000_000_000
+
+
+class _SkippingCluster(DeployedCluster):
+    """A cluster on a clock of its own, which its server closes."""
+
+    def __init__(self, deployment: Deployment, run: Run, clock: SkippingClock) -> None:
+        self._clock, self._began_ns = clock, clock.monotonic_ns()
+        super().__init__(deployment, run.seed, run.baseline, run.directory)
+        self.variables |= clock.mark
+        clock.on_dependencies(lambda: self.dependencies.owes_answer)
+        self._closing.callback(clock.stop_jumping)  # what is closed after that waits in real time
+
+    def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> WireServer:
+        return WireServer(spec, host, port, advertised_host, self._clock)
+
+    def stop(self, watch: ProgressListener = NO_PROGRESS) -> None:
+        super().stop(watch)
+        real_rate_ns = self._clock.real_rate_ns
+        self.course.durations = self.course.durations or Durations(
+            clock_us=(self._clock.monotonic_ns() - self._began_ns) // 1000,
+            real_us=(time.monotonic_ns() - self._began_ns) // 1000,
+            real_rate_us=real_rate_ns.total() // 1000,
+            reason=real_rate_ns.most_common()[0][0] if real_rate_ns.total() > _NOTABLE_NS else None,
+        )
+
+
+@dataclass
+class SkippedWaits(Time):
+    """Makes the clusters of `exec --skip-waits`.
+
+    library: the path of the compiled library.
+    """
+
+    library: str
+    skips_waits = True
+
+    def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> LiveCluster:
+        clock = SkippingClock(self.library)
+        try:
+            return _SkippingCluster(deployment, run, clock)
+        except BaseException:
+            clock.close()
+            raise
+
+
+def why_not_skipped(deployment: Deployment) -> str | None:
+    """Return why no run of this deployment can skip its waits on this machine, or None."""
+    if any(any(service.command.controls) for service in deployment.services):
+        return "a service that needs `kill` or `pause`, as in a container, is not on the clock"
+    return why_unsupported(library())
+
+
+def with_skipped_waits(plan: Plan) -> Plan:
+    """Return the plan with a clock that jumps. `why_not_skipped` must have found no reason."""
+    path = library()
+    assert path is not None
+    return replace(plan, time=SkippedWaits(path))
+
+
+def may_gain(deployment: Deployment) -> bool:
+    """Return whether nothing is known that would keep the clock from jumping."""
+    for service in deployment.services:
+        words = service.command.words
+        program = service.command.find(words.text.split()[0] if isinstance(words, ShellCommand) else words[0])
+        if program is not None and is_go(Path(program)):
+            return False
+    return why_not_skipped(deployment) is None

@@ -1,0 +1,58 @@
+"""The clock by which a cluster with real sockets, and the threads around it, tell the time and wait."""
+
+import contextlib
+import selectors
+import socket
+import threading
+import time
+from collections.abc import Iterator, Mapping
+
+Ready = list[tuple[selectors.SelectorKey, int]]
+
+
+class Clock:
+    """The machine's clock. `harness.skipping` has one that jumps."""
+
+    @property
+    def real_share(self) -> float:
+        """The share of the real time so far in which it ran at the real rate."""
+        return 1.0
+
+    def monotonic_ns(self) -> int:
+        """Return the time by which programs wait."""
+        return time.monotonic_ns()
+
+    def time_ns(self) -> int:
+        """Return the programs' wall clock."""
+        return time.time_ns()
+
+    def sleep(self, seconds: float) -> None:
+        """Let this much time pass. The caller must not hold the cluster's lock."""
+        time.sleep(seconds)
+
+    def new_event(self) -> threading.Event:
+        """Return an event whose timeouts count on this clock."""
+        return threading.Event()
+
+    @contextlib.contextmanager
+    def limiting(self, connection: socket.socket, timeout_s: float) -> Iterator[None]:
+        """Raise TimeoutError if the block waits this long for the connection."""
+        connection.settimeout(timeout_s)
+        yield
+
+    def select(self, selector: selectors.BaseSelector, timeout_s: float) -> Ready:
+        """Wait for the cluster's sockets. One thread calls it again and again, until it calls `close`."""
+        return selector.select(timeout_s)
+
+    def with_clock(self, variables: Mapping[str, str]) -> Mapping[str, str]:
+        """Return these further environment variables with those that put a program on this clock."""
+        return variables
+
+    def on_port(self, number: int) -> None:
+        """Note that a server on this clock has that port."""
+
+    def on_connection(self, connection: socket.socket) -> None:
+        """Note that a client has connected to such a server."""
+
+    def close(self) -> None:
+        """Release what it holds. From now on it runs at the real rate."""

@@ -1,0 +1,250 @@
+"""Moves the clock of one run. The cluster's thread does that while it waits, so its own work takes no time.
+
+- If a wait is not understood, or another server owes an answer, the clock runs at the real rate.
+- Otherwise, while a thread can run, it follows the CPU time of the programs. So waiting for a CPU takes no time.
+- When all sleep, it jumps to the next deadline. Bytes on loopback wake their reader as they are sent.
+"""
+
+import contextlib
+import os
+import re
+import selectors
+import socket
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+
+from fencepost.harness.runtime.clock import Clock, Ready
+from fencepost.harness.skipping.alarms import AlarmEvent, Alarms
+from fencepost.harness.skipping.blocking import unknown_call, why_real_time
+from fencepost.harness.skipping.page import NEVER, VARIABLE, Page, Port, new_page
+from fencepost.harness.skipping.threads import RunThreads
+
+#: The pause between two looks at busy threads doubles from the first to the second.
+_SHORTEST_NAP_S, _LONGEST_NAP_S = 0.00003, 0.001
+#: How often the waits are examined if the threads are never all asleep.
+_REVIEW_NS = 20_000_000
+#: The rest of another server's answer may come this long after its first part.
+_CONTACT_NS = 1_000_000_000
+#: The clock stands still for at most this long, so that a thread which hangs in the kernel meets the run's timeouts.
+_LONGEST_STANDSTILL_NS = 20_000_000_000
+_OWN_WAIT = "Fencepost waited for a command"
+
+
+class SkippingClock(Clock):
+    """The clock of the calling thread, and of all threads and programs that are started from now on.
+
+    library: the path of the compiled library.
+    real_rate_ns: for how long it has run at the real rate, by the reason.
+    mark: the variable that every command of the run must have, even one that is not put on the clock.
+    """
+
+    def __init__(self, library: str) -> None:
+        self._page: Page | None
+        self._page, file = new_page()
+        self._files = [file]
+        if re.search(r"[\s:]", library):  # LD_PRELOAD has no quotes
+            self._files.append(os.open(library, os.O_RDONLY))
+            library = f"/proc/{os.getpid()}/fd/{self._files[-1]}"
+        self._library, self.mark = library, {VARIABLE: f"/proc/{os.getpid()}/fd/{file}"}
+        self._began_ns = self._page.floor_ns = time.monotonic_ns()
+        self._epoch_ns = self._page.epoch_ns = time.time_ns() - self._began_ns
+        self._page.lead_ns, self._final_lead_ns = NEVER, 0
+        self._alarms = Alarms(self.monotonic_ns)
+        self.real_rate_ns = Counter[str]()
+        threads = RunThreads(self._page, f"{VARIABLE}={self.mark[VARIABLE]}".encode())
+        self._mover: _Mover | None = _Mover(self._page, threads, self._alarms, self.real_rate_ns)
+
+    def on_dependencies(self, owes_answer: Callable[[], bool]) -> None:
+        """Note that the processes so far are other servers, which count only while one of them owes an answer."""
+        assert self._mover is not None
+        self._mover.threads.leave_out_running()
+        self._mover.owes_answer = owes_answer
+
+    def stop_jumping(self) -> None:
+        """Run at the real rate from now on."""
+        if (mover := self._mover) is not None:
+            mover.is_ending = True
+
+    @property
+    def real_share(self) -> float:
+        return self.real_rate_ns.total() / (time.monotonic_ns() - self._began_ns)
+
+    def monotonic_ns(self) -> int:
+        page = self._page
+        return time.monotonic_ns() + self._final_lead_ns if page is None else _now_ns(page)
+
+    def time_ns(self) -> int:
+        return self.monotonic_ns() + self._epoch_ns
+
+    def sleep(self, seconds: float) -> None:
+        self.new_event().wait(seconds)
+
+    def new_event(self) -> threading.Event:
+        return AlarmEvent(self._alarms)
+
+    @contextlib.contextmanager
+    def limiting(self, connection: socket.socket, timeout_s: float) -> Iterator[None]:
+        is_late = threading.Event()
+
+        def give_up() -> None:
+            is_late.set()
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+
+        with self._alarms.after(timeout_s, give_up):
+            yield
+        if is_late.is_set():
+            raise TimeoutError("timed out")
+
+    def select(self, selector: selectors.BaseSelector, timeout_s: float) -> Ready:
+        assert self._mover is not None
+        return self._mover.move(selector, self.monotonic_ns() + round(timeout_s * 1e9))
+
+    def with_clock(self, variables: Mapping[str, str]) -> Mapping[str, str]:
+        others = variables.get("LD_PRELOAD", os.environ.get("LD_PRELOAD"))
+        return {**variables, **self.mark, "LD_PRELOAD": ":".join(filter(None, (others, self._library)))}
+
+    def on_port(self, number: int) -> None:
+        if (page := self._page) is not None:
+            page.ports[number] = Port.OF_CLUSTER
+
+    def on_connection(self, connection: socket.socket) -> None:
+        if (mover := self._mover) is not None:
+            with contextlib.suppress(OSError):
+                mover.strangers[connection] = connection.getpeername()[1]
+
+    def close(self) -> None:
+        if self._page is None or self._mover is None:
+            return
+        self._final_lead_ns = self._page.lead_ns = self.monotonic_ns() - time.monotonic_ns()
+        self._mover.threads.close()
+        self._page = self._mover = None  # the memory is unmapped with the last reference
+        self._alarms.close()
+        for file in self._files:
+            os.close(file)
+
+
+def _now_ns(page: Page) -> int:
+    lead_ns = page.lead_ns
+    now_ns: int = max(page.floor_ns, page.latest_ns, 0 if lead_ns == NEVER else time.monotonic_ns() + lead_ns)
+    return now_ns
+
+
+class _Mover:
+    """Chooses the rate of the clock, and ends the waits that are due.
+
+    strangers: the connections that are not known to come from a program on the clock, each with the client's port.
+    owes_answer: whether a call through a proxy is under way.
+    is_ending: the clock must not jump any more.
+    """
+
+    def __init__(self, page: Page, threads: RunThreads, alarms: Alarms, real_rate_ns: Counter[str]) -> None:
+        self._page, self.threads, self._alarms, self._real_rate_ns = page, threads, alarms, real_rate_ns
+        self.strangers: dict[socket.socket, int] = {}
+        self.owes_answer: Callable[[], bool] = lambda: False
+        self.is_ending = False
+        #: Why the clock runs at the real rate, or None.
+        self._reason: str | None = None
+        #: In real time.
+        self._looked_ns = self._reviewed_ns = self._moved_ns = time.monotonic_ns()
+        self._cpu_ns = 0
+        #: The machine's newest thread when the list of ours was last known to be complete.
+        self._newest_id = b""
+
+    def move(self, selector: selectors.BaseSelector, end_ns: int) -> Ready:
+        """Move the clock until a socket is ready, or until this time."""
+        page, nap_s = self._page, _SHORTEST_NAP_S
+        while True:
+            worked_ns = self._account()
+            is_idle = self._reason is None and self._is_idle()
+            if not is_idle and self._looked_ns > self._reviewed_ns + _REVIEW_NS:
+                self._review()
+            # The sockets come after the threads: the last of those may have written before it fell asleep.
+            ready = selector.select(0)
+            sleepers, alarm_ns = list(self.threads.sleepers()), self._alarms.next_ns()
+            next_ns = min(end_ns, alarm_ns, *[due_ns for due_ns, _ in sleepers])
+            if self._reason is None:
+                goal_ns = next_ns if is_idle and not ready else min(next_ns, page.floor_ns + worked_ns)
+                page.floor_ns = max(page.floor_ns, goal_ns)
+            now_ns = _now_ns(page)
+            if next_ns <= now_ns:
+                page.floor_ns, nap_s = now_ns, _SHORTEST_NAP_S
+                for due_ns, thread in sleepers:
+                    if due_ns <= now_ns:
+                        self.threads.wake(thread, due_ns)
+                if alarm_ns <= now_ns:
+                    self._alarms.ring(now_ns)
+            if ready or end_ns <= now_ns:
+                return ready
+            if self._reason is None and nap_s < _LONGEST_NAP_S:
+                time.sleep(nap_s)  # a selector counts in milliseconds
+                nap_s *= 2
+            else:
+                selector.select(_LONGEST_NAP_S)
+
+    def _account(self) -> int:
+        """Return for how long the programs have worked since the last look."""
+        real_ns, cpu_ns = time.monotonic_ns(), self.threads.programs_cpu_ns()
+        passed_ns, worked_ns = real_ns - self._looked_ns, cpu_ns - self._cpu_ns
+        self._looked_ns, self._cpu_ns = real_ns, cpu_ns
+        if self._reason is not None:
+            self._real_rate_ns[self._reason] += passed_ns
+        if worked_ns:
+            self._moved_ns = real_ns
+        return min(worked_ns, passed_ns)
+
+    def _is_idle(self) -> bool:
+        """Return whether all threads sleep in waits that are understood."""
+        threads = self.threads
+        own_cpu_ns = threads.own_cpu_ns()
+        if threads.is_busy():
+            return False
+        newest_id = threads.newest_id()
+        if newest_id != self._newest_id and threads.find():
+            return False
+        reason = self._why_real_time() or self._why_leader_waits()
+        # The threads were not seen at one moment. One may have woken another before it fell asleep.
+        if (threads.programs_cpu_ns(), threads.own_cpu_ns()) != (self._cpu_ns, own_cpu_ns):
+            return False
+        self._newest_id, self._reviewed_ns, self._moved_ns = newest_id, self._looked_ns, self._looked_ns
+        if reason is not None:
+            self._set_reason(reason)
+            return False
+        for process in threads.programs.values():
+            process.understood_cpu_ns = process.cpu_ns
+        return True
+
+    def _review(self) -> None:
+        self._reviewed_ns = self._looked_ns
+        self.threads.find()
+        is_stuck = self._looked_ns > self._moved_ns + _LONGEST_STANDSTILL_NS and self.threads.is_busy()
+        self._set_reason(self._why_real_time() or ("a thread neither ran nor slept" if is_stuck else None))
+
+    def _why_real_time(self) -> str | None:
+        page, now_ns = self._page, _now_ns(self._page)
+        if self.is_ending:
+            return "Fencepost stopped the servers of the run"
+        if self.owes_answer():
+            return "a dependency owed an answer"
+        for process in self.threads.programs.values():
+            if (reason := why_real_time(process, now_ns)) is not None:
+                return reason
+        if now_ns < page.contact_ns + _CONTACT_NS:
+            return "a program talked to another server"
+        for connection, port in list(self.strangers.items()):
+            if page.ports[port] != Port.OF_CLIENT and connection.fileno() >= 0:
+                return "a client was connected that is not on the clock"
+            del self.strangers[connection]
+        return None
+
+    def _why_leader_waits(self) -> str | None:
+        leader = self.threads.leader
+        return _OWN_WAIT if leader is not None and unknown_call(leader) else None
+
+    def _set_reason(self, reason: str | None) -> None:
+        if (reason is None) != (self._reason is None):
+            now_ns = self._page.floor_ns = _now_ns(self._page)
+            self._page.lead_ns = NEVER if reason is None else now_ns - time.monotonic_ns()
+        self._reason = reason

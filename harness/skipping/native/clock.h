@@ -1,0 +1,63 @@
+/* The library that puts a program on the clock of its run (LD_PRELOAD). It tells the time, and notes what each thread
+ * waits for. Fencepost decides when the clock moves. Without the shared page, every function is the one of libc. */
+#undef _FORTIFY_SOURCE /* its inline functions have the names of ours */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <time.h>
+#include <unistd.h>
+
+#define SECOND_NS INT64_C(1000000000)
+#define NEVER INT64_MAX
+
+/* page.py has the same constants and layout, and describes the fields. */
+#define WAKE_SIGNAL 57
+#define MOST_TASKS (1 << 22)
+enum port { PORT_OUTSIDE, PORT_OF_CLUSTER, PORT_OF_SERVER, PORT_OF_CLIENT };
+
+struct task {
+    _Atomic int64_t due_ns, timers_end_ns;
+    _Atomic int32_t timers, questions, asked_port, has_socket_timeout;
+};
+
+struct page {
+    _Atomic int64_t floor_ns, latest_ns, lead_ns, epoch_ns, contact_ns;
+    _Atomic uint8_t ports[1 << 16];
+    struct task tasks[MOST_TASKS];
+};
+
+typedef const struct timespec *Time;
+
+#pragma GCC visibility push(hidden)
+
+extern struct page *page;
+
+/* Whether this process is on the shared clock. Other libraries may call us before our constructor has run. */
+bool is_joined(void);
+/* Whether the shared clock stands for this one. Those of CPU time stay as they are. */
+bool is_shared(clockid_t clock);
+int64_t now_ns(void);
+int64_t real_ns(void);
+/* The moment on the shared clock after a duration, or at a time of another clock. Both end at NEVER. */
+int64_t after(Time duration);
+int64_t at(clockid_t clock, Time time);
+/* A condition variable or a timer does not tell its clock. But the two clocks are decades apart. */
+clockid_t clock_near(Time time);
+struct timespec left_until(int64_t due_ns);
+bool is_valid(Time time);
+
+void on_wake_signal(int number);
+void reset_marks(void);
+void *find_original(const char *name);
+
+#pragma GCC visibility pop
+
+/* The function of libc that ours hides. */
+#define REAL(function) ({ \
+    static void *_Atomic original; \
+    if (!original) original = find_original(#function); \
+    (__typeof__(function) *)original; \
+})

@@ -1,0 +1,182 @@
+"""Each wait lasts as long as it should on the program's clock, which jumps only past the waits that it knows."""
+
+import os
+import re
+import selectors
+import shutil
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+from locations import ROOT
+from skipped_waits import needs_skipping
+
+from fencepost.harness.skipping.clock import SkippingClock
+from fencepost.harness.skipping.support import library, why_unsupported
+
+pytestmark = needs_skipping
+SOURCE = Path(__file__).with_name("ways_to_wait.c")
+SKIPPED, REAL = (re.findall(r'WAY\("(.*?)"', part) for part in SOURCE.read_text().split("/* at the real rate */"))
+NOT_OFFERED = 77
+#: A wrong jump would go this far.
+JUMP_S = 500
+
+
+class Ran(NamedTuple):
+    output: str
+    clock_s: float
+    reasons: str
+
+
+def run(words: Sequence[object], path: str | None = None, **variables: str) -> Ran:
+    """Run a program on a clock of its own, until all its processes have closed their output."""
+    with closing(SkippingClock(path or library())) as clock, selectors.DefaultSelector() as selector:
+        began_ns, environment, output = clock.monotonic_ns(), {**os.environ, **clock.with_clock(variables)}, b""
+        with subprocess.Popen(list(map(str, words)), env=environment, stdout=subprocess.PIPE, bufsize=0) as process:
+            selector.register(process.stdout, selectors.EVENT_READ)
+            while clock.monotonic_ns() < began_ns + 10**13:
+                if clock.select(selector, JUMP_S):
+                    if not (more := process.stdout.read(1000)):
+                        break
+                    output += more
+            else:
+                process.kill()
+        if process.returncode == NOT_OFFERED:
+            pytest.skip("this system lacks the call")
+        assert process.returncode == 0
+        return Ran(output.decode().strip(), (clock.monotonic_ns() - began_ns) / 1e9, "; ".join(clock.real_rate_ns))
+
+
+def python(code: str) -> Ran:
+    return run([sys.executable, "-I", "-S", "-c", f"import os, socket, threading, time\n{code}"])
+
+
+def compiled(target: Path, *arguments: object) -> str:
+    if shutil.which("cc") is None:
+        pytest.skip("there is no C compiler")
+    subprocess.run(["cc", "-o", target, *map(str, arguments), "-pthread", "-lrt", "-ldl"], check=True)
+    return str(target)
+
+
+@pytest.fixture(scope="module")
+def program(tmp_path_factory: pytest.TempPathFactory) -> str:
+    return compiled(tmp_path_factory.mktemp("waits") / "ways_to_wait", SOURCE)
+
+
+@pytest.fixture(scope="module", params=["installed", "sanitized"])
+def build(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, program: str) -> dict[str, str]:
+    """The arguments of `run` that choose a build of the library."""
+    if request.param == "installed":
+        return {}
+    runtime = subprocess.check_output(["cc", "-print-file-name=libasan.so"], text=True).strip()
+    if not os.path.isabs(runtime):
+        pytest.skip("the compiler has no AddressSanitizer")
+    flags = "-shared -fPIC -Wall -Werror -fsanitize=address,undefined -fno-sanitize-recover=all"
+    sources = (ROOT / "harness/skipping/native").glob("*.c")
+    path = compiled(tmp_path_factory.mktemp("library") / "clock.so", *flags.split(), *sources)
+    return {"path": path, "LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0"}
+
+
+@pytest.mark.parametrize("way", SKIPPED)
+def test_a_known_wait_is_skipped(program: str, build: dict[str, str], way: str) -> None:
+    ran = run([program, way, 60_000], **build)
+    assert 60_000 <= int(ran.output) < 60_100
+    assert not ran.reasons
+
+
+@pytest.mark.parametrize("way", REAL)
+def test_another_wait_takes_real_time(program: str, build: dict[str, str], way: str) -> None:
+    ran = run([program, way, 200], **build)
+    assert 100 <= int(ran.output) < JUMP_S * 100
+    assert re.match(r"ways_to_wait (had set a timer|waited in system call \d+)", ran.reasons)
+
+
+def test_the_self_test_passes_only_with_a_library_that_works(tmp_path: Path) -> None:
+    assert why_unsupported(library()) is None
+    assert "was not built" in why_unsupported(None)
+    assert "cannot use the clock" in why_unsupported(str(tmp_path / "missing.so"))
+
+
+def test_the_library_may_be_in_a_folder_with_a_space(tmp_path: Path) -> None:
+    assert why_unsupported(shutil.copy(library(), f"{tmp_path}/my clock.so")) is None
+
+
+def test_without_the_page_the_library_changes_nothing() -> None:
+    code = "import threading, time; time.sleep(0.01); threading.Event().wait(0.01); print(time.time())"
+    before_s, variables = time.time(), {**os.environ, "LD_PRELOAD": library(), "FENCEPOST_CLOCK": os.devnull}
+    assert before_s + 0.02 < float(subprocess.check_output([sys.executable, "-c", code], env=variables)) < time.time()
+
+
+@pytest.mark.parametrize("line", ["env -u LD_PRELOAD sleep 0.5", "env -u LD_PRELOAD setsid -f sleep 0.5"])
+def test_a_program_without_the_library_keeps_the_real_rate(line: str) -> None:
+    ran = run(["sh", "-c", line])
+    assert "sleep cannot use the clock" in ran.reasons
+    assert ran.clock_s < JUMP_S
+
+
+def test_the_clock_jumps_again_when_that_program_has_ended() -> None:
+    assert 3000 < run(["sh", "-c", "env -u LD_PRELOAD sleep 0.1; sleep 3000"]).clock_s < 3100
+
+
+def test_work_takes_its_cpu_time_and_does_not_delay_a_sleeper() -> None:
+    ran = python(
+        "timer = threading.Timer(0.1, int); began = time.monotonic(), time.process_time(); timer.start()\n"
+        "while timer.is_alive(): pass\n"
+        "print(time.monotonic() - began[0], time.process_time() - began[1])"
+    )
+    clock_s, cpu_s = map(float, ran.output.split())
+    assert 0.1 <= clock_s < cpu_s + 0.05
+
+
+def test_a_paused_process_wakes_when_it_continues() -> None:
+    ran = run(["sh", "-c", "sleep 20 & sleep 1; kill -STOP $!; sleep 99; kill -CONT $!; wait"])
+    assert 100 < ran.clock_s < 101
+
+
+@pytest.fixture
+def slow_server() -> Iterator[int]:
+    """The port of a server that sends the two parts of an answer after 0.2 s each."""
+
+    def serve() -> None:
+        with listener.accept()[0] as connection:
+            connection.recv(1)
+            for part in (b"a", b"b"):
+                time.sleep(0.2)
+                connection.send(part)
+            connection.recv(1)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        (thread := threading.Thread(target=serve, daemon=True)).start()
+        yield listener.getsockname()[1]
+        thread.join(10)
+
+
+def test_the_clock_waits_for_another_server_but_not_for_an_idle_connection(slow_server: int) -> None:
+    ran = python(
+        f"peer = socket.create_connection(('127.0.0.1', {slow_server}), 100); peer.send(b'?')\n"
+        "print(peer.recv(1) + peer.recv(1)); time.sleep(3000)"
+    )
+    assert ran.output == "b'ab'"
+    assert f"waited for a server on port {slow_server}" in ran.reasons
+
+
+def test_a_server_of_the_run_is_on_its_clock() -> None:
+    ran = python(
+        "server = socket.create_server(('127.0.0.1', 0)); client = socket.create_connection(server.getsockname())\n"
+        "threading.Timer(60, lambda: server.accept()[0].send(b'a')).start(); print(client.recv(1))"
+    )
+    assert (ran.output, ran.reasons, int(ran.clock_s)) == ("b'a'", "", 60)
+
+
+def test_a_closed_clock_leaves_no_file_and_no_memory() -> None:
+    before = set(os.listdir("/proc/self/fd"))
+    run(["sleep", "10"])
+    assert set(os.listdir("/proc/self/fd")) <= before
+    assert "fencepost-clock" not in Path("/proc/self/maps").read_text()
