@@ -2,6 +2,7 @@
 
 import os
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -39,7 +40,7 @@ _MANAGED = (
         "The release, from Maven Central.",
         "{kraft}; on ZooKeeper {zk}".format(**_RELEASES),
     ),
-    Option("--kafka-home", PATH, "Use this unpacked distribution; Maven is then not needed.", "KAFKA_HOME"),
+    Option("--kafka-home", PATH, "Use this unpacked distribution or built source tree.", "KAFKA_HOME"),
 )
 
 
@@ -87,12 +88,14 @@ def kafka(**options: Any) -> int:
 
 def _test_managed(options: dict[str, Any]) -> int:
     from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, shape_of
+    from fencepost.harness.real.java.class_paths import is_before, release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
-    from fencepost.harness.real.kafka.managed.target import KafkaTarget, release_of
+    from fencepost.harness.real.kafka.managed.target import KafkaTarget
     from fencepost.harness.schedules.schedule_file import given_schedule
 
     refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
     description, schedule = describe_cluster(options), options["schedule"]
+    options["mode"] = _mode_of_release(options)
     mode = options["mode"] = mode_of(options, description, schedule and given_schedule(schedule))
     if mode not in _RELEASES:
         raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
@@ -107,7 +110,7 @@ def _test_managed(options: dict[str, Any]) -> int:
     )
     require_codec(own.get("compression.type"), "--server-properties")
     class_path = _class_path(options, mode)
-    is_old = release_of(class_path).startswith(("2.", "3."))
+    is_old = is_before(release_of(class_path), "4")
     if mode == "zk" and not is_old:
         raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; use 3.9 or older")
     choice.check_brokers(not is_old)
@@ -124,6 +127,22 @@ def _test_managed(options: dict[str, Any]) -> int:
         choice=choice,
     )
     return run_and_report(target, options)
+
+
+def _mode_of_release(options: dict[str, Any]) -> str | None:
+    """Return --mode, or ZooKeeper mode for a release whose KRaft is missing or a preview. Raises InputError."""
+    from fencepost.harness.real.java.class_paths import class_path_in, is_before, release_of
+
+    home = options["kafka_home"] or os.environ.get("KAFKA_HOME")
+    release = options["kafka_version"] or ""
+    if not release and home and Path(home).is_dir():
+        release = release_of(class_path_in(Path(home)))
+    mode: str | None = options["mode"]
+    if is_before(release, "2.4"):
+        raise InputError(f"Kafka {release} is too old; use 2.4.0 or later")
+    if mode == "kraft" and is_before(release, "2.8"):
+        raise InputError(f"--mode kraft: Kafka {release} runs only on ZooKeeper; leave --mode out")
+    return mode or ("zk" if is_before(release, "3.3") else None)
 
 
 def _test_existing(options: dict[str, Any]) -> int:

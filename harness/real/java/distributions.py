@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from fencepost.harness.real.java.class_paths import class_path_in, class_path_of_fetched
 from fencepost.histories.errors import InputError
 
 #: The default releases. Kafka 3.9 is the last that can use ZooKeeper.
@@ -64,10 +65,8 @@ def kafka_class_path(home: Path | None = None, version: str | None = None) -> st
     if home is None and version is None and os.environ.get("KAFKA_HOME"):
         home = Path(os.environ["KAFKA_HOME"])
     if home is None:
-        return f"{kafka_artifacts(version or KAFKA_WITH_ZOOKEEPER)}/*"
-    if not list(home.glob("libs/kafka_*.jar")):
-        raise InputError(f"{home}: not an unpacked Kafka distribution; it has no libs/kafka_*.jar")
-    return f"{home.resolve()}/libs/*"
+        return class_path_of_fetched(kafka_artifacts(version or KAFKA_WITH_ZOOKEEPER))
+    return class_path_in(home)
 
 
 def kafka_artifacts(version: str) -> Path:

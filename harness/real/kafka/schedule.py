@@ -10,6 +10,9 @@ from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 
+#: Time for a broker to start and for clients to write again, so that the next fault has new records to lose.
+_REST_US = 6_000_000
+
 
 def random_kafka_schedule(
     seed: int, duration_us: int, kinds: Sequence[str], config: EffectiveConfig, on_zookeeper: bool
@@ -27,4 +30,4 @@ def random_kafka_schedule(
         partitions=(*partitions, f"{OFFSETS_TOPIC}-0"),
         quorum="zookeepers" if on_zookeeper else "controllers",
     )
-    return random_schedule(seed, timing, kinds) if kinds else []
+    return random_schedule(seed, timing, kinds, _REST_US) if kinds else []

@@ -15,7 +15,7 @@ from fencepost.nemesis.generators.swarm import Swarm
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND
 
-#: One episode of faults begins in each interval of this length.
+#: Without rests, one episode of faults begins in each interval of this length.
 _EPISODE_US = 6_000_000
 #: Up to this many kinds, each occurs in every schedule. More would leave the servers no time to recover.
 _FEW_KINDS = 4
@@ -43,16 +43,25 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
     )
 
 
-def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str]) -> list[Fault]:
-    """Return episodes of these kinds for the whole fault period. Each fault has its own random stream."""
+def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str], rest_us: int | None = None) -> list[Fault]:
+    """Return episodes of these kinds for the whole fault period. Each fault has its own random stream.
+
+    rest_us: the least time between two episodes, in which the servers recover. With None they may overlap.
+    """
     rng = Stream(seed, "schedule")
     swarm = Swarm.of_all(rng, timing, (TIMED,), kinds)
+    longest_us = 2 * swarm.timing.replica_lag_us
     faults: list[Fault] = []
-    for begin_us in range(timing.begin_us, timing.end_us, _EPISODE_US):
-        faults += swarm.episode(rng.between(begin_us, min(begin_us + _EPISODE_US, timing.end_us) - 1))[0]
+    begin_us, spread_us = timing.begin_us, _EPISODE_US if rest_us is None else rest_us // 2
+    while begin_us < timing.end_us:
+        episode = swarm.episode(rng.between(begin_us, min(begin_us + spread_us, timing.end_us) - 1))[0]
+        faults += episode
+        if rest_us is None or not episode:
+            begin_us += spread_us
+        else:
+            begin_us = max(begin_us, *(one.begin_us + min(one.duration_us, longest_us) for one in episode)) + rest_us
     if len(kinds) <= _FEW_KINDS:
         faults += episodes_of_missing(rng, timing, kinds, faults)
-    longest_us = 2 * swarm.timing.replica_lag_us
     return sorted_by_time(
         [
             replace(fault, duration_us=min(fault.duration_us, longest_us), draws=index)

@@ -15,9 +15,10 @@ from kafka.errors import UnsupportedCodecError
 
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.admin import AdminOperations
-from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations, parse_partition, text_of
+from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations, parse_partition
 from fencepost.harness.real.kafka.clients.process import Process
-from fencepost.harness.real.kafka.clients.producer import ProducerOperations
+from fencepost.harness.real.kafka.clients.producer import ProducerOperations, sizes_of
+from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
@@ -156,7 +157,7 @@ class Application:
             value = _isolation(operation.get("isolation_level"))
             if f == "produce":
                 value = {
-                    "records": [self._process.new_record()],
+                    "records": [self._process.new_record() for _ in sizes_of(operation)],
                     "acks": operation["acks"],
                     "idempotent": operation["idempotent"],
                 }
@@ -179,7 +180,7 @@ class Application:
     def _answer(self, operation: dict[str, Any], value: dict[str, Any]) -> Answer:
         f = operation["f"]
         if f == "produce":
-            return self._producer_operations.produce(operation, value["records"][0]), {}
+            return self._producer_operations.produce(operation, value["records"]), {}
         if f == "poll":
             return self._consumer.poll(operation)
         if f == "subscribe":
@@ -248,9 +249,10 @@ def _is_decided(error: str) -> bool:
 
 
 def read_all(connector: Connector, operation: dict[str, Any]) -> dict[str, Any]:
-    """Run the operation `final-read`: {topic, partition}. Raises `RequestFailed` if the end is not reached in time."""
+    """Run the operation `final-read`: {topic, partition}. Raises `RequestFailed` if it stops before the end."""
     topic_partition = parse_partition(f"{operation['topic']}-{operation['partition']}")
-    until_s = time.monotonic() + connector.clients.default_api_timeout_us / 1_000_000
+    patience_s = connector.clients.default_api_timeout_us / 1_000_000
+    until_s = time.monotonic() + patience_s
     try:
         reader = connector.reader()
         try:
@@ -264,9 +266,9 @@ def read_all(connector: Connector, operation: dict[str, Any]) -> dict[str, Any]:
             while (reader.position(topic_partition, _POLL_MS) or start) < end:
                 if time.monotonic() > until_s:
                     raise RequestFailed(errors.TIMED_OUT)
-                records += [
-                    [record.offset, text_of(record)] for found in reader.poll(_POLL_MS).values() for record in found
-                ]
+                for found in reader.poll(_POLL_MS).values():
+                    records += [[record.offset, record_in(record.value)] for record in found]
+                    until_s = time.monotonic() + patience_s
             return {"records": records, "log_start_offset": start}
         finally:
             reader.close(autocommit=False)

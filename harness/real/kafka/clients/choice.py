@@ -1,12 +1,12 @@
 """Which workload the clients of a real run have, and with which consumer properties."""
 
-import ssl
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from importlib.util import find_spec
 from typing import Any
 
 from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
+from fencepost.harness.real.kafka.connection.connector import allows_tls_1_2
 from fencepost.harness.real.kafka.connection.consumer_settings import (
     AUTO_COMMIT,
     ISOLATION,
@@ -20,9 +20,8 @@ from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.configuration.known import client_fields
 from fencepost.model.configuration.properties_file import Property
 
-#: Few partitions and a quick abort of timed-out transactions, on clusters that Fencepost starts.
+#: A quick abort of timed-out transactions, on clusters that Fencepost starts.
 _TRANSACTION_SETTINGS = {
-    "transaction.state.log.num.partitions": "3",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 }
 #: Short timeouts for KIP-848. librdkafka waits only one interval for a heartbeat's response.
@@ -106,8 +105,7 @@ class ClientChoice:
 
     def check_security(self, security: Mapping[str, Any]) -> None:
         """Raise InputError if librdkafka would be less safe than the user asked for."""
-        context = security.get("ssl_context")
-        if self.needs_librdkafka and context is not None and context.minimum_version > ssl.TLSVersion.TLSv1_2:
+        if self.needs_librdkafka and not allows_tls_1_2(security):
             raise InputError(
                 "--command-config: ssl.enabled.protocols: librdkafka, which these clients use, cannot "
                 "turn TLSv1.2 off; list it too"

@@ -1,5 +1,6 @@
 """An application's consumer: a group member that subscribes, polls and commits."""
 
+import struct
 import time
 from contextlib import suppress
 from typing import Any
@@ -8,6 +9,7 @@ from kafka import KafkaConsumer, TopicPartition
 from kafka.errors import CommitFailedError, CorruptRecordError, UnsupportedCodecError
 from kafka.structs import OffsetAndMetadata
 
+from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
 from fencepost.histories.partition_names import split_partition
@@ -48,7 +50,7 @@ class ConsumerOperations:
         self._positions |= {name(place): records[-1].offset + 1 for place, records in polled.items()}
         return {
             "records": {
-                name(place): [[record.offset, text_of(record)] for record in records]
+                name(place): [[record.offset, record_in(record.value)] for record in records]
                 for place, records in polled.items()
             }
         }, {}
@@ -116,7 +118,7 @@ class ConsumerOperations:
 
         The error of a missing codec is raised again. It is not the cluster's fault, and ends the client.
         """
-        if isinstance(failure, UnsupportedCodecError | CorruptRecordError | RuntimeError | ValueError):
+        if isinstance(failure, UnsupportedCodecError | CorruptRecordError | RuntimeError | ValueError | struct.error):
             self.close()
         if isinstance(failure, UnsupportedCodecError):
             raise failure
@@ -144,11 +146,6 @@ def _reason(failure: BaseException) -> str:
 
 def _identity(operation: dict[str, Any]) -> tuple[str, str | None]:
     return operation["group"], operation["instance"]
-
-
-def text_of(record: Any) -> str:
-    """Return a record's value as text. A foreign record may have none."""
-    return str((record.value or b"").decode(errors="replace"))
 
 
 def name(place: TopicPartition) -> str:

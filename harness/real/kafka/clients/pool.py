@@ -114,6 +114,8 @@ class WorkloadPlan:
 class KafkaClients:
     """All clients of a run. Implements `run.execution.Clients`.
 
+    Each client writes its load in a second thread, so that a rebalance or a slow admin request does not hold it up.
+
     start_threads: each client's node id -> a function that starts a thread on its host.
     afterwards: called once the clients have ended.
     """
@@ -127,10 +129,14 @@ class KafkaClients:
         start_threads: Mapping[int, StartThread],
         afterwards: Callable[[], None] | None = None,
     ) -> None:
-        clients, nodes = len(start_threads), list(start_threads)
-        self._operations = work.operations()
+        nodes, planned = list(start_threads), work.operations()
+        self._operations = [[one for one in own if "sizes" not in one] for own in planned]
+        self._start_threads = list(start_threads.values())
+        if any(writes := [[one for one in own if "sizes" in one] for own in planned]):
+            self._operations += writes
+            self._start_threads += start_threads.values()
+        clients = len(self._operations)
         self._afterwards = afterwards
-        self._start_threads = start_threads
         self._stopping = threading.Event()
         self._applications = [
             Application(
@@ -141,7 +147,7 @@ class KafkaClients:
                 recorder=recorder,
                 stopping=self._stopping,
                 prefix=work.prefix,
-                node=nodes[index] if work.choice.needs_librdkafka else None,
+                node=nodes[index % len(nodes)] if work.choice.needs_librdkafka else None,
             )
             for index in range(clients)
         ]
@@ -154,7 +160,7 @@ class KafkaClients:
         """Do nothing: the first operations create the topics."""
 
     def start(self) -> None:
-        for number, start in enumerate(self._start_threads.values()):
+        for number, start in enumerate(self._start_threads):
             self._threads.append(start(self._run_client, number))
 
     def begin_recovery(self) -> None:

@@ -1,22 +1,27 @@
-"""An application's producers. They send one record at a time and wait for its response."""
+"""An application's producers. They send the records of one operation, and wait for all responses."""
 
 import threading
 import time
-from typing import Any
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
 
 from kafka import KafkaProducer
 from kafka.errors import KafkaConfigurationError, KafkaError, KafkaTimeoutError
 
+from fencepost.harness.real.kafka.clients.values import value_of
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
 from fencepost.model.client.classification import PRODUCE, is_definite
+
+if TYPE_CHECKING:
+    from fencepost.harness.real.kafka.clients.librdkafka.pipelined import PipelinedProducer
 
 #: A stopped client waits at most this long for a response, regardless of delivery.timeout.ms.
 _LAST_WAIT_S = 5.0
 
 
 class ProducerOperations:
-    """Runs the operation `produce`: {topic, partition, acks, idempotent}.
+    """Runs the operation `produce`: {topic, partition, acks, idempotent}, and for the load {sizes, codec}.
 
     stopping: set when the run ends.
     """
@@ -26,21 +31,36 @@ class ProducerOperations:
         self._stopping = stopping
         #: One producer for each (acks, idempotent).
         self._producers: dict[tuple[int, bool], KafkaProducer] = {}
+        self._pipelined: PipelinedProducer | None = None
 
-    def produce(self, operation: dict[str, Any], record: str) -> dict[str, Any]:
-        """Send a record and wait for the response. Raises `RequestFailed`, or the library's configuration error."""
-        producer = self._producer(operation["acks"], operation["idempotent"])
+    def produce(self, operation: dict[str, Any], records: Sequence[str]) -> dict[str, Any]:
+        """Send records and wait for the responses. Raises `RequestFailed`, or the library's configuration error."""
+        values = list(map(value_of, records, sizes_of(operation)))
+        if "codec" in operation and operation["idempotent"] and self._connector.suits_librdkafka:
+            from fencepost.harness.real.kafka.clients.librdkafka.pipelined import PipelinedProducer
+
+            self._pipelined = self._pipelined or PipelinedProducer(self._connector, operation["codec"], self._stopping)
+            offsets = self._pipelined.send(operation["topic"], operation["partition"], values)
+        else:
+            offsets = self._send(operation, values)
+        if not operation["acks"]:
+            return {"base_offset": None}
+        return {"base_offset": offsets[0], **({"offsets": offsets} if len(offsets) > 1 else {})}
+
+    def _send(self, operation: dict[str, Any], values: Sequence[bytes]) -> list[int]:
+        producer, sent = self._producer(operation["acks"], operation["idempotent"]), list[Any]()
+        for value in values:
+            try:
+                sent.append(producer.send(operation["topic"], value, partition=operation["partition"]))
+            except FAILURES as failure:
+                raise RequestFailed(name_of(failure), in_doubt=bool(sent), never_sent=not sent) from None
         try:
-            sent = producer.send(operation["topic"], record.encode(), partition=operation["partition"])
-        except FAILURES as failure:
-            raise RequestFailed(name_of(failure), never_sent=True) from None
-        try:
-            offset = self._answer(sent).offset
+            return [self._answer(one).offset for one in sent]
         except FAILURES as failure:
             error = name_of(failure)
-            # If the producer retries, only the last attempt's error is known.
-            raise RequestFailed(error, in_doubt=operation["idempotent"] or not is_definite(PRODUCE, error)) from None
-        return {"base_offset": offset if operation["acks"] else None}
+            # The error is only that of one batch, and of its last attempt.
+            has_other_attempts = operation["idempotent"] or len(sent) > 1
+            raise RequestFailed(error, in_doubt=has_other_attempts or not is_definite(PRODUCE, error)) from None
 
     def _producer(self, acks: int, idempotent: bool) -> KafkaProducer:
         if (acks, idempotent) not in self._producers:
@@ -65,14 +85,26 @@ class ProducerOperations:
 
     def forget(self, operation: dict[str, Any]) -> None:
         """Close the producer whose record is in doubt, so that a new producer sends the next one."""
+        self._close_pipelined()
         producer = self._producers.pop((operation["acks"], operation["idempotent"]), None)
         if producer is not None:
             _close(producer)
 
+    def _close_pipelined(self) -> None:
+        pipelined, self._pipelined = self._pipelined, None
+        if pipelined is not None:
+            pipelined.close()
+
     def close(self) -> None:
+        self._close_pipelined()
         for producer in self._producers.values():
             _close(producer)
         self._producers.clear()
+
+
+def sizes_of(operation: dict[str, Any]) -> list[int]:
+    """Return the bytes of filler in each record of a `produce`. Outside the load, it has one record without filler."""
+    return list(operation.get("sizes", [0]))
 
 
 def _close(producer: KafkaProducer) -> None:

@@ -1,13 +1,14 @@
 """The workload of real clients: that of the simulated clients, with extra load and final operations that are retried.
 
 The simulation finds rare races with few operations; real servers need more. So every client also writes, polls and
-commits at a steady rate.
+commits at a steady rate. Those writes vary in size, and each client has its own compression.
 """
 
 import itertools
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from fencepost.harness.real.kafka.connection.codecs import installed_codecs
 from fencepost.harness.simulation.timing import Phases
 from fencepost.harness.simulation.workload import (
     EXTRA_TOPICS,
@@ -26,6 +27,9 @@ from fencepost.nemesis.kinds import KINDS
 ALL_TOPICS = (*TOPICS, *EXTRA_TOPICS, LATE_TOPIC, "impossible")
 #: In each cycle of this many load operations, one is a poll and one is a commit.
 _POLL_CYCLE = 8
+#: A write of the load draws its number of records, and the most bytes of filler in each, from these.
+_RECORDS = (1, 1, 1, 1, 2, 3, 8, 30)
+_FILLER_BYTES = (0, 0, 100, 100, 1_000, 8_000)
 _DESCRIBE_US = 2_000_000
 _ADMINISTRATION = (
     "create-topic",
@@ -43,7 +47,7 @@ _LATE_US, _BEHIND_US = 500_000, 5_000_000
 def for_real_clients(workload: Operations, clients: int, times: Phases) -> Operations:
     """Adapt the generated operations to real clients.
 
-    A produce sends one record, so that its offset identifies the record. The final writes and reads are retried until
+    A produce sends one record, so that a refusal of it is definite. The final writes and reads are retried until
     they are answered (`insist`). A client that has fallen behind skips load, but no test of a service. At the end,
     settings and topics are read back.
     """
@@ -92,17 +96,20 @@ def _closes(operation: Mapping[str, Any], times: Phases) -> bool:
 def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us: int, end_us: int) -> Iterator[Any]:
     """Yield one client's share of the extra load: one operation every `pause_us`."""
     rng = Stream(seed, f"load {client}")
+    codecs = installed_codecs()
     for number, at_us in enumerate(range(begin_us + rng.below(pause_us), end_us, pause_us)):
         operation = {"at_us": at_us, "client": client, "latest_us": at_us + _LATE_US}
         if number % _POLL_CYCLE < 2:
             yield {**operation, "f": ("poll", "commit-offsets")[number % _POLL_CYCLE], **membership(client)}
         else:
+            most_bytes = rng.choice(_FILLER_BYTES)
             yield {
                 **operation,
                 "f": "produce",
                 "topic": rng.choice(TOPICS),
                 "partition": rng.below(PARTITIONS),
-                "count": 1,
+                "sizes": [rng.between(0, most_bytes) for _ in range(rng.choice(_RECORDS))],
+                "codec": codecs[(seed + client) % len(codecs)],
                 "acks": producer.required_acks,
                 "idempotent": producer.enable_idempotence,
             }

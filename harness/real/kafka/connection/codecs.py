@@ -7,13 +7,18 @@ from fencepost.histories.errors import InputError
 _PACKAGES = {"lz4": "lz4", "snappy": "python-snappy", "zstd": "zstandard"}
 
 
+def installed_codecs() -> list[str]:
+    """Return the values of `compression.type` that the consumers can read."""
+    return ["none", "gzip", *(name for name in _PACKAGES if getattr(codec, f"has_{name}")())]
+
+
 def require_codec(compression_type: str | None, where: str) -> None:
     """Raise InputError if the codec of this `compression.type` is not installed.
 
     where: the origin of the setting, for the message.
     """
     name = (compression_type or "").strip().lower()
-    if name in _PACKAGES and not getattr(codec, f"has_{name}")():
+    if name in _PACKAGES and name not in installed_codecs():
         raise InputError(
             f"{where}: compression.type={name} needs the package {_PACKAGES[name]}, which is not "
             "installed; pip install 'fencepost[real]'"

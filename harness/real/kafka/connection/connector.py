@@ -4,8 +4,10 @@ The library may retry only where that cannot duplicate an effect: an idempotent 
 answer.
 """
 
+import ssl
 from collections.abc import Mapping, Sequence
 from copy import copy
+from importlib.util import find_spec
 from typing import Any
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
@@ -17,6 +19,8 @@ from fencepost.model.configuration.modelled import ClientConfig
 #: The highest number of retries that the library accepts.
 _ALWAYS = 2**31 - 1
 READ_UNCOMMITTED = "read_uncommitted"
+#: What a fetch may return of one partition. It is small, so that fetches fill and end inside a batch.
+FETCH_BYTES = 32_768
 
 
 class Connector:
@@ -60,6 +64,11 @@ class Connector:
         """The `isolation.level` of consumers for which the workload sets none."""
         return self.own_consumer.get("isolation.level", READ_UNCOMMITTED)
 
+    @property
+    def suits_librdkafka(self) -> bool:
+        """Whether that library is installed, and can be as safe as the user has asked."""
+        return find_spec("confluent_kafka") is not None and allows_tls_1_2(self.security)
+
     def patient(self) -> "Connector":
         """Return a copy whose requests wait longer than a broker waits for the controller before it retries."""
         patient = copy(self)
@@ -71,7 +80,7 @@ class Connector:
         return KafkaAdminClient(**self._common, request_timeout_ms=self._request_timeout_ms)
 
     def producer(self, acks: int, idempotent: bool) -> KafkaProducer:
-        """Return a producer that sends each record by itself, in order."""
+        """Return a producer that does not wait to fill a batch. Only without idempotence does the library pipeline."""
         producers = self.producers
         producer = KafkaProducer(
             **{
@@ -80,7 +89,7 @@ class Connector:
                 "enable_idempotence": idempotent,
                 "retries": min(producers.retries, _ALWAYS) if idempotent else 0,
                 "linger_ms": 0,
-                "max_in_flight_requests_per_connection": 1,
+                "max_in_flight_requests_per_connection": 1 if idempotent else 5,
                 "request_timeout_ms": producers.request_timeout_us // 1_000,
                 "delivery_timeout_ms": producers.delivery_timeout_us // 1_000,
                 "max_block_ms": producers.request_timeout_us // 1_000,
@@ -105,6 +114,7 @@ class Connector:
             session_timeout_ms=clients.session_timeout_us // 1_000,
             heartbeat_interval_ms=clients.heartbeat_interval_us // 1_000,
             max_poll_interval_ms=clients.max_poll_interval_us // 1_000,
+            max_partition_fetch_bytes=FETCH_BYTES,
             max_poll_records=clients.max_poll_records,
             fetch_max_wait_ms=clients.fetch_max_wait_us // 1_000,
         )
@@ -141,6 +151,12 @@ class Connector:
             request_timeout_ms=self._request_timeout_ms,
             fetch_max_wait_ms=100,
         )
+
+
+def allows_tls_1_2(security: Mapping[str, Any]) -> bool:
+    """Return whether the user's settings allow TLS 1.2, which librdkafka cannot turn off."""
+    context = security.get("ssl_context")
+    return context is None or context.minimum_version <= ssl.TLSVersion.TLSv1_2
 
 
 def send(client: KafkaAdminClient, request: Any, node_id: int | None = None) -> Any:

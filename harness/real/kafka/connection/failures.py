@@ -3,6 +3,7 @@
 `fencepost.model.client.classification` then decides between `ok`, `fail` and `info`, as for simulated clients.
 """
 
+import struct
 from collections.abc import Iterable
 
 from kafka.errors import (
@@ -24,7 +25,7 @@ KAFKA_NAMES = {
     "NETWORK_EXCEPTION": errors.DISCONNECTED,
 }
 #: The exceptions of the library when a cluster does not answer as expected.
-FAILURES = (KafkaError, OSError, RuntimeError, ValueError)
+FAILURES = (KafkaError, OSError, RuntimeError, ValueError, struct.error)
 
 
 class RequestFailed(Exception):
@@ -52,7 +53,7 @@ def name_of(failure: BaseException | type[BaseException]) -> str:
         return errors.TIMED_OUT
     if issubclass(kind, KafkaConnectionError | NodeNotReadyError | UnknownBrokerIdError | OSError):
         return errors.DISCONNECTED
-    return kind.__name__
+    return "MALFORMED_RESPONSE" if kind is struct.error else kind.__name__
 
 
 def raise_first_error(answers: Iterable[type[BaseException] | None]) -> None:

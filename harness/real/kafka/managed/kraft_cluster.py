@@ -3,16 +3,20 @@
 import re
 import shutil
 import subprocess
+import time
 import uuid
 from base64 import urlsafe_b64encode
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import ClassVar
 
 from fencepost.harness.real.hosts.host import START_S, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.java.class_paths import jar_of
 from fencepost.harness.real.java.distributions import java_command
-from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.connector import FETCH_BYTES, Connector
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
 from fencepost.harness.real.kafka.observation.metadata_log import MetadataLog
 from fencepost.harness.real.kafka.observation.observer import Observer
@@ -27,9 +31,10 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.kinds import KINDS
 
 BROKER_PORT, CONTROLLER_PORT = 9092, 9093
-#: Defaults for a small cluster with quick failover. The user's server.properties overrides them.
+#: Defaults for a small cluster with quick failover, segments that roll and fetches that fill. The user's override them.
 _SETTINGS = {
     "offsets.topic.num.partitions": "3",
+    "transaction.state.log.num.partitions": "3",
     "controller.quorum.election.timeout.ms": "500",
     "controller.quorum.fetch.timeout.ms": "1000",
     "controller.quorum.election.backoff.max.ms": "300",
@@ -43,6 +48,9 @@ _SETTINGS = {
     "group.initial.rebalance.delay.ms": "0",
     "zookeeper.session.timeout.ms": "3000",
     "zookeeper.connection.timeout.ms": "18000",
+    "log.segment.bytes": "1048576",
+    "log.roll.ms": "5000",
+    "replica.fetch.max.bytes": str(FETCH_BYTES),
     "num.network.threads": "1",
     "num.io.threads": "2",
     "log.cleaner.dedupe.buffer.size": "2097152",
@@ -63,6 +71,7 @@ log4j.logger.kafka.cluster.Partition=INFO
 log4j.logger.org.apache.kafka.storage.internals.log.UnifiedLog=INFO
 log4j.logger.kafka.log.UnifiedLog=INFO
 """
+_WARM_UP_S = 20
 #: Any 16 bytes, in Kafka's base64.
 _CLUSTER_ID = "ZmVuY2Vwb3N0LXJlYWwtIQ"
 
@@ -138,7 +147,22 @@ class KafkaCluster(ObservedCluster):
         self.prepare()
         for node in self.servers:
             self.start_node(node)
+        self.await_brokers()
+
+    def await_brokers(self) -> None:
+        """Wait until the brokers listen, and briefly for a group coordinator. Raises ServerError.
+
+        A new JVM takes seconds for its first topic, and the first faults would hit a cluster without records.
+        """
         await_all([self.host(node) for node in self.brokers], lambda host: host.listens(BROKER_PORT))
+        request, deadline_s = (
+            schema("find_coordinator", 0).FindCoordinatorRequest(key="-"),
+            time.monotonic() + _WARM_UP_S,
+        )
+        for node in self.brokers:
+            with suppress(OSError), Connection(BROKER_PORT, _WARM_UP_S, self.host(node).address) as connection:
+                while connection.ask(request).error_code and time.monotonic() < deadline_s:
+                    time.sleep(0.2)
 
     def prepare(self) -> None:
         """Write the servers' files."""
@@ -162,8 +186,7 @@ class KafkaCluster(ObservedCluster):
         if self.on_zookeeper or controller is None:
             return
         if self._metadata is None:
-            jars = Path(self._class_path.removesuffix("*"))
-            self._metadata = MetadataLog(jars, _CLUSTER_ID, CONTROLLER_PORT)
+            self._metadata = MetadataLog(jar_of(self._class_path, "kafka-metadata"), _CLUSTER_ID, CONTROLLER_PORT)
         records = self._metadata.read_new(self.host(controller).address)
         if records:
             value = {"end_offset": self._metadata.next_offset, "digest": "", "role": "controller", "records": records}

@@ -1,11 +1,10 @@
 """A run on a Kafka cluster that Fencepost starts: its servers, clients, schedule and header."""
 
-import re
 from collections.abc import Collection, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.java.class_paths import release_of
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for
@@ -144,10 +143,3 @@ class KafkaTarget:
 def known(properties: Mapping[str, str], fields: Collection[str]) -> dict[str, str]:
     """Return the properties whose names are among `fields`."""
     return {name: value for name, value in properties.items() if name in fields}
-
-
-def release_of(class_path: str) -> str:
-    """Return Kafka's version, from the names of the jars."""
-    names = (jar.name for jar in Path(class_path.removesuffix("*")).glob("kafka-clients-*.jar"))
-    found = (re.fullmatch(r"kafka-clients-(.+)\.jar", name) for name in names)
-    return next((match[1] for match in found if match), "unknown")

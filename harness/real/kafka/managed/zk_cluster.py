@@ -7,7 +7,6 @@ from typing import Any, ClassVar
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
-from fencepost.harness.real.hosts.host import await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT, LOGGING, KafkaCluster
 from fencepost.harness.real.kafka.observation.metadata_znodes import metadata_records
@@ -74,7 +73,7 @@ class KafkaOnZooKeeper(KafkaCluster):
         for node in self.brokers:
             self.configure(node)
             self.start_node(node)
-        await_all([self.host(node) for node in self.brokers], lambda host: host.listens(BROKER_PORT))
+        self.await_brokers()
 
     def command(self, node_id: int) -> Sequence[str]:
         return self._ensemble.command(node_id) if node_id in self.zookeepers else super().command(node_id)

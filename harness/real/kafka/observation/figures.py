@@ -7,7 +7,7 @@ from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import FinalRead, Txn
+from fencepost.histories.vocabulary import FinalRead, Produce, Txn
 
 #: The operations that `--rate` counts.
 _LOAD = ("produce", "poll", "commit-offsets")
@@ -15,7 +15,7 @@ _LOAD = ("produce", "poll", "commit-offsets")
 
 def figures(header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
     """Return lines by label: Kafka's release, the outcomes of the writes, and what slowed the clients down."""
-    written = Counter(event.type for event in events if event.f == "produce")
+    written = Counter(event.type for event in events if isinstance(event, Produce) for _ in event.records)
     unknown = f"; {written[INFO]:,} indeterminate" if INFO in written else ""
     denied = sorted({event.f for event in events if is_denied(event.error)})
     notes = {

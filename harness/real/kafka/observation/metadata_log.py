@@ -31,13 +31,13 @@ _FIELDS = {
 class MetadataLog:
     """Reads `__cluster_metadata` incrementally.
 
-    jars: the release's folder, which has the records' schemas.
+    jar: the release's kafka-metadata jar, which has the records' schemas.
     next_offset: all committed records before it have been read.
     """
 
-    def __init__(self, jars: Path, cluster_id: str, port: int) -> None:
+    def __init__(self, jar: Path, cluster_id: str, port: int) -> None:
         self.next_offset = 0
-        self._schemas = MetadataSchemas(jars)
+        self._schemas = MetadataSchemas(jar)
         self._cluster_id = cluster_id
         self._port = port
         self._epoch = self._last_epoch = 0
@@ -104,9 +104,10 @@ class MetadataLog:
         return found
 
     def _decoded(self, offset: int, value: bytes) -> list[list[Any]]:
-        kind, fields = self._schemas.decode(value)
-        if kind not in _FIELDS:
+        # After an upgrade, other records may have versions that these schemas lack.
+        if self._schemas.kind_of(value) not in _FIELDS:
             return []
+        kind, fields = self._schemas.decode(value)
         named = {name: fields[theirs] for theirs, name in _FIELDS[kind].items()}
         if "topic_id" in named:
             named["topic_id"] = str(named["topic_id"])

@@ -12,10 +12,13 @@ _FIXED = {"int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": "
 
 
 class MetadataSchemas:
-    """The schemas of one version's jar."""
+    """The schemas of one version.
 
-    def __init__(self, jars: Path) -> None:
-        (jar,) = jars.glob("kafka-metadata-*.jar")
+    place: its kafka-metadata jar, or the folder with it.
+    """
+
+    def __init__(self, place: Path) -> None:
+        (jar,) = place.glob("kafka-metadata-*.jar") if place.is_dir() else [place]
         self._by_key: dict[int, dict[str, Any]] = {}
         with zipfile.ZipFile(jar) as archive:
             for name in archive.namelist():
@@ -23,6 +26,12 @@ class MetadataSchemas:
                     text = re.sub(r"^\s*//.*$", "", archive.read(name).decode(), flags=re.MULTILINE)
                     schema = json.loads(text)
                     self._by_key[schema["apiKey"]] = schema
+
+    def kind_of(self, value: bytes) -> str | None:
+        """Return the record's type, or None if this version does not have it."""
+        reader = _Reader(value)
+        _frame, key = reader.varint(), reader.varint()
+        return self._by_key[key]["name"] if key in self._by_key else None
 
     def decode(self, value: bytes) -> tuple[str, dict[str, Any]]:
         """Return the record's type, such as "PartitionRecord", and its fields by Kafka's names."""

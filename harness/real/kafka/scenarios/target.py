@@ -3,9 +3,10 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from fencepost.harness.real.java.class_paths import is_before, release_of
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
-from fencepost.harness.real.kafka.managed.target import KafkaTarget, release_of
+from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.harness.real.kafka.scenarios.late_end_txn import late_end_txn
 from fencepost.harness.real.kafka.scenarios.late_join import late_join
 from fencepost.harness.real.kafka.scenarios.stage import Stage
@@ -64,7 +65,7 @@ class ScenarioTarget(KafkaTarget):
     def __init__(self, name: str, is_control: bool, class_path: str, setup: dict[str, Any]) -> None:
         self._scenario, self._is_control = SCENARIOS[name], is_control
         shape, choice = self._scenario.shape, self._scenario.choice
-        if choice.consumer and release_of(class_path).startswith(("2.", "3.")):
+        if choice.consumer and is_before(release_of(class_path), "4"):
             raise InputError(f"--flaw {name}: needs Kafka 4.0 or later")
         super().__init__(
             mode="kraft",

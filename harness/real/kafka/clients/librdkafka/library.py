@@ -6,7 +6,7 @@ from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException
 
-from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.connector import FETCH_BYTES, Connector
 from fencepost.harness.real.kafka.connection.consumer_settings import librdkafka_consumer_settings
 from fencepost.harness.real.kafka.connection.failures import KAFKA_NAMES
 from fencepost.harness.real.kafka.connection.tls import TlsContext
@@ -70,11 +70,6 @@ def producer_settings(connector: Connector, transactional_id: str) -> dict[str, 
     """Return the settings of a transactional producer."""
     producers = connector.producers
     timeout_ms = producers.transaction_timeout_us // 1_000
-    own = {
-        theirs: connector.own_producer[name]
-        for name, theirs in _PRODUCER_NAMES.items()
-        if name in connector.own_producer
-    }
     return {
         **common_settings(connector),
         "transactional.id": transactional_id,
@@ -84,15 +79,35 @@ def producer_settings(connector: Connector, transactional_id: str) -> dict[str, 
         # The library refuses timeouts above that of the transaction.
         "message.timeout.ms": min(producers.delivery_timeout_us // 1_000, timeout_ms),
         "socket.timeout.ms": min(producers.request_timeout_us // 1_000 + _RESEND_AFTER_MS, timeout_ms - 100, 300_000),
-        **own,
-        **{name: max(int(own[name]), least) for name, least in _LEAST.items() if name in own},
+        **_own_producer_settings(connector),
     }
+
+
+def pipelined_settings(connector: Connector, codec: str) -> dict[str, Any]:
+    """Return the settings of an idempotent producer with small batches, so that five are in flight."""
+    return {
+        **common_settings(connector),
+        "enable.idempotence": True,
+        "compression.type": codec,
+        "linger.ms": 1,
+        "batch.num.messages": 6,
+        "request.timeout.ms": connector.producers.request_timeout_us // 1_000,
+        "message.timeout.ms": connector.producers.delivery_timeout_us // 1_000,
+        **_own_producer_settings(connector),
+    }
+
+
+def _own_producer_settings(connector: Connector) -> dict[str, Any]:
+    given = connector.own_producer
+    own = {theirs: given[name] for name, theirs in _PRODUCER_NAMES.items() if name in given}
+    return {**own, **{name: max(int(own[name]), least) for name, least in _LEAST.items() if name in own}}
 
 
 def consumer_settings(connector: Connector, group: str, isolation_level: str) -> dict[str, Any]:
     """Return the settings of a consumer. It stores no offset for auto-commit by itself."""
     return {
         **common_settings(connector),
+        "max.partition.fetch.bytes": FETCH_BYTES,
         **librdkafka_consumer_settings(connector.own_consumer, connector.clients),
         "group.id": group,
         "isolation.level": isolation_level,

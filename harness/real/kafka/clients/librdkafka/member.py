@@ -11,6 +11,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.consumer import Answer, name, parse_partition
 from fencepost.harness.real.kafka.clients.librdkafka.library import consumer_settings, error_name
+from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.consumer_settings import AUTO_COMMIT
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
@@ -143,7 +144,7 @@ class Member:
             if message is None:
                 break
             if (error := message.error()) is None:
-                text = (message.value() or b"").decode(errors="replace")
+                text = record_in(message.value())
                 self._polled.setdefault(f"{message.topic()}-{message.partition()}", []).append([message.offset(), text])
             elif error.fatal() or error.code() == KafkaError._FATAL:
                 self.crash()

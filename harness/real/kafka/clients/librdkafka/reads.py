@@ -9,6 +9,7 @@ from confluent_kafka.admin import AdminClient
 
 from fencepost.harness.real.kafka.clients.consumer import name
 from fencepost.harness.real.kafka.clients.librdkafka.library import common_settings, error_name
+from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED, Connector
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.model.client.operation import READ_COMMITTED
@@ -74,7 +75,7 @@ def _read_committed(connector: Connector, operation: dict[str, Any], timeout_s: 
             if (message := reader.poll(_POLL_S)) is None:
                 continue
             if message.error() is None:
-                records.append([message.offset(), (message.value() or b"").decode(errors="replace")])
+                records.append([message.offset(), record_in(message.value())])
                 stable = message.offset() + 1
             elif message.error().code() == KafkaError._PARTITION_EOF:
                 stable = message.offset()

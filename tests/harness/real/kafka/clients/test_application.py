@@ -252,7 +252,10 @@ def test_a_leader_that_several_brokers_report_appears_once() -> None:
 
 
 def test_figures_count_the_outcomes_of_the_writes() -> None:
-    events = [Event(index, 0, type_, "produce", 0) for index, type_ in enumerate(("invoke", "ok", "invoke", "info"))]
+    events = [
+        Event(index, 0, type_, "produce", 0, value={"records": ["a"]})
+        for index, type_ in enumerate(("invoke", "ok", "invoke", "info"))
+    ]
     assert figures(Header.of({"release": "4.1.0"}), events) == {
         "release": ["Kafka 4.1.0"],
         "written": ["1 of 2 records acknowledged; 1 indeterminate"],
@@ -261,6 +264,6 @@ def test_figures_count_the_outcomes_of_the_writes() -> None:
 
 @pytest.mark.parametrize(("rate", "message"), [(20, ""), (100, "only 10.0 writes and reads a second, of --rate 100")])
 def test_a_run_far_below_its_rate_says_so(rate: int, message: str) -> None:
-    events = [Event(index, index * 100_000, "invoke", "produce", 0) for index in range(40)]
+    events = [Event(index, index * 100_000, "invoke", "produce", 0, value={"records": ["a"]}) for index in range(40)]
     header = Header.of({"release": "", "load": {"rate": rate, "begin_us": 1_000_000, "end_us": 3_000_000}})
     assert "".join(figures(header, events).get("rate", ())).partition(":")[0] == message
