@@ -30,6 +30,7 @@ class Violation:
     key: the affected topic-partition, group, topic or resource.
     records: the first records of an application that it concerns: `<batch>#<place>`, or the hash of an id or a key.
     flaw: the part of the message that names a known flaw of Kafka as the cause, if any.
+    client_bug: the id of the known bug of a client library that explains it, if any.
     """
 
     rule: str
@@ -40,6 +41,7 @@ class Violation:
     key: str | None = None
     records: tuple[str, ...] = ()
     flaw: str = ""
+    client_bug: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -35,6 +35,8 @@ class GapKind(StrEnum):
     NO_FAULT = "no-fault"
     #: A case of FAULT_MISSED: one scenario of `--schedule all` did not find the moment that it waits for.
     NOT_TRIGGERED = "not-triggered"
+    #: A case of NOT_CHECKED: the run has met a known bug of a client library that `--accept` names.
+    ACCEPTED = "accepted"
 
     @property
     def reported(self) -> "GapKind":
@@ -48,6 +50,7 @@ _CASES = {
     GapKind.UNSETTLED: GapKind.NOT_CHECKED,
     GapKind.NOTHING_RECEIVED: GapKind.NOT_CHECKED,
     GapKind.IDLE_WORKLOAD: GapKind.NOT_CHECKED,
+    GapKind.ACCEPTED: GapKind.NOT_CHECKED,
     GapKind.NO_FAULT: GapKind.FAULT_MISSED,
     GapKind.NOT_TRIGGERED: GapKind.FAULT_MISSED,
 }

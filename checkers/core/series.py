@@ -28,10 +28,19 @@ OF_GENERATED_FAULTS = (GapKind.NO_FAULT, GapKind.NOT_TRIGGERED)
 OF_GENERATED_EXAMPLES = (*OF_GENERATED_FAULTS, GapKind.IDLE_WORKLOAD, GapKind.NOTHING_RECEIVED)
 #: What it explains if the faults are written down.
 OF_SCENARIOS = (GapKind.NOT_TRIGGERED,)
+#: A client that hangs leaves work undone, and never comes to the later faults.
+_AFTER_ACCEPTED = (GapKind.ACCEPTED, GapKind.UNFINISHED, GapKind.NOT_CHECKED, GapKind.UNSETTLED, GapKind.FAULT_MISSED)
+
+
+def is_accepted(gaps: Iterable[Gap]) -> bool:
+    """Whether a run has met a known bug of a client library that the user has accepted."""
+    return any(gap.kind == GapKind.ACCEPTED for gap in gaps)
 
 
 def is_by_chance(gaps: Sequence[Gap], kinds: Collection[GapKind]) -> bool:
-    """Whether a run has gaps, and all are of these kinds."""
+    """Whether a run has gaps, and all are of these kinds, or follow from a bug that the user has accepted."""
+    if is_accepted(gaps):
+        kinds = (*kinds, *_AFTER_ACCEPTED)
     return bool(gaps) and all(gap.kind in kinds for gap in gaps)
 
 
@@ -61,8 +70,9 @@ class Series:
         """
         self.verdicts[verdict] += 1
         if verdict == UNKNOWN and is_by_chance(gaps, self.by_chance):
-            self.set_aside[gaps[0].kind] += 1
-            self._examples.setdefault(gaps[0].kind, gaps[0])
+            reason = next((gap for gap in gaps if gap.kind == GapKind.ACCEPTED), gaps[0])
+            self.set_aside[reason.kind] += 1
+            self._examples.setdefault(reason.kind, reason)
             return
         if verdict == UNKNOWN and self._first_unknown is None:
             causes = [gap for gap in gaps if gap.kind not in self.by_chance]
@@ -121,5 +131,7 @@ class Series:
             whole.refuted = self.verdicts[INVALID]
         conclusion = Conclusion.of(claims.in_order(), told=told)
         conclusion.evidence.check("runs", self.tested)
-        conclusion.evidence.leave_out("runs in which no fault was injected", self.set_aside.total())
+        accepted = self.set_aside[GapKind.ACCEPTED]
+        conclusion.evidence.leave_out("runs in which no fault was injected", self.set_aside.total() - accepted)
+        conclusion.evidence.leave_out("runs with an accepted bug of a client", accepted)
         return conclusion

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.harness.application.deployment.scenarios import faults_from_json
+from fencepost.harness.application.deployment.script import script_from_json
 from fencepost.harness.application.processes.output_tail import SECRET_OPTION, without_secrets
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.virtual.preparation import Prepared
@@ -24,7 +25,8 @@ from fencepost.harness.wire.spec import Topic
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import COMMAND, read_json
 
-_FORMAT = 1
+#: A run with a script has the second format, because a reader of the first would repeat it without.
+_FORMAT, _SCRIPTED_FORMAT = 1, 2
 _KEY_BYTES = 32
 
 
@@ -52,9 +54,10 @@ def write_command(command: StoredCommand, path: Path) -> None:
     """Write the file. Raises OSError."""
     run, prepared = command.run, command.prepared
     content = {
-        "format": _FORMAT,
+        "format": _SCRIPTED_FORMAT if run.script else _FORMAT,
         **{name: getattr(command, name) for name in ("arguments", "directory", "sources")},
         **{name: getattr(run, name) for name in ("name", "seed", "faults", "instances", "baseline", "only")},
+        **({"script": run.script, "committing": run.committing} if run.script else {}),
         "topics": prepared
         and [[one.name, one.partitions, one.replication_factor, one.configs] for one in prepared.topics],
         "records": prepared and prepared.records,
@@ -70,8 +73,8 @@ def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
     data = read_json(path)
     try:
         signature = data.pop("signature")
-        if data["format"] != _FORMAT:
-            raise InputError(f"{path}: format {data['format']!r:.20} cannot be read; this Fencepost reads {_FORMAT}")
+        if data["format"] not in (_FORMAT, _SCRIPTED_FORMAT):
+            raise InputError(f"{path}: format {data['format']!r:.20} cannot be read; this Fencepost reads 1 and 2")
         command = _command_of(data)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{path}: the stored command is damaged; delete this file to replay without it") from None
@@ -90,6 +93,8 @@ def _command_of(data: dict[str, Any]) -> StoredCommand:
     faults = faults_from_json(data["faults"])
     run = Run(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
     run = run._replace(only=[abs(int(one)) for one in data.get("only", ())])
+    if "script" in data:
+        run = run._replace(script=script_from_json(data["script"]), committing=list(map(str, data["committing"])))
     prepared = None
     if data["topics"] is not None:
         records = [(topic, int(index), [_record(*one) for one in share]) for topic, index, share in data["records"]]

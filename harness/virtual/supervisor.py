@@ -158,6 +158,11 @@ class VirtualSupervisor(Supervisor):
         while self._command.listener is not None and self._unheard:
             self._command.listener(*self._unheard.popleft())
 
+    def _note_end(self, instance: Instance, code: int) -> None:
+        super()._note_end(instance, code)
+        if instance.due_us > self._virtual.now_us:
+            self._virtual.execution.cluster.schedule(instance.due_us - self._virtual.now_us, self._virtual.disturb)
+
     def _watch(self) -> None:
         self._read_last_lines()
         if not (self._is_closing or self.has_ended):

@@ -1,6 +1,7 @@
 """The verdict about a real application, from its requests, the final logs and the header's `application`."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind, Count
 from fencepost.checkers.core.findings import Result
@@ -10,6 +11,7 @@ from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import coverage, rules
 from fencepost.checkers.kafka.application.baseline import Comparison
+from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.kafka.application.pipelines import Pipeline
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -39,6 +41,7 @@ class Application(Guarantees):
         rules.ORDER,
         rules.SKIPPED,
         rules.REPEATED,
+        rules.ABORTED,
         rules.KEY_ORDER,
         rules.SAME_OUTPUT,
         rules.CONSUMER_PROGRESS,
@@ -146,8 +149,20 @@ class Application(Guarantees):
         if damage is not None and self._facts.allows(rule, *topics or [topic_of(str(damage.key))]):
             self.claim_of(rule).waive(ALLOWED.name)
             self.notes.append(Note.of(NoteKind.ALLOWED, rule.name, f"allowed: {damage.what}"))
-        else:
+        elif damage is not None:
+            self._attribute(rule, damage, [*topics, str(damage.key), topic_of(str(damage.key))])
+
+    def _attribute(self, rule: Rule, damage: Damage, subjects: Sequence[str]) -> None:
+        suspects = (Suspect(*fields) for fields in self._facts.suspects)
+        bug = next((one for one in suspects if one.explains(rule, damage, subjects)), None)
+        if bug is None:
             super().found(rule, damage)
+        elif bug.name in self._facts.accepted:
+            self.gap(f"set aside by --accept {bug.name}: {bug.library} {bug.symptom}", GapKind.ACCEPTED)
+        else:
+            known = len(self.violations)
+            super().found(rule, damage._replace(blame=bug.blame))
+            self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
 
     def counts_restarts(self, topic: str) -> bool:
         """A pipeline's own rules say what it may write again."""

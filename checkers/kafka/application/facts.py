@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields
-from typing import Self
+from typing import Any, Self
 
 from fencepost.checkers.core.claims import ClaimId, ClaimKind, Claims
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -36,6 +36,10 @@ class Facts:
     committing: the groups that commit offsets in a run without faults.
     fed: the topics of `--feed`.
     services: the name of each instance's service, if they have names.
+    exits: [instance, index of the next event] for each process that has ended by itself.
+    droppable: the id of each input that cannot be parsed and so needs no output; None if it has no id.
+    suspects: the fields of each `Suspect`.
+    accepted: the ids of `--accept`.
     """
 
     pipelines: Sequence[Sequence[str]] = ()
@@ -64,6 +68,10 @@ class Facts:
     committing: Sequence[str] = ()
     fed: Sequence[str] = ()
     services: Sequence[str] = ()
+    exits: Sequence[Sequence[int]] = ()
+    droppable: Sequence[str | None] = ()
+    suspects: Sequence[Sequence[Any]] = ()
+    accepted: Sequence[str] = ()
 
     @classmethod
     def of(cls, header: Header) -> Self:

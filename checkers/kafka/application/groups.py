@@ -31,6 +31,7 @@ class Standing:
     """A group's position at one time.
 
     left: the number of records beyond its position.
+    behind: the partitions that have them.
     oldest: the partition and the record that has waited longest.
     advances: its commits that passed a record; if it never commits, the deliveries of new records.
     is_delivered: all records have reached its consumers.
@@ -45,6 +46,7 @@ class Standing:
     group: Group
     partitions: list[Partition]
     left: int = 0
+    behind: list[str] = field(default_factory=list)
     oldest: tuple[Partition, Stored] | None = None
     advances: list[Advance] = field(default_factory=list)
     is_delivered: bool = True
@@ -174,6 +176,7 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     if not waiting or waiting[0].send is None:
         return
     place = max(0, position - waiting[0].offset)
+    standing.behind.append(partition.key)
     standing.left += sum(len(batch.records) for batch in waiting) - place
     if standing.oldest is None or _arrival_us(waiting[0]) < standing.arrival_us:
         standing.oldest = partition, Stored(waiting[0].offset + place, waiting[0].send, place)

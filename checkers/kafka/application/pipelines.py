@@ -4,6 +4,8 @@
 every group that reads its partition has committed beyond it. Without commits, a later input must have an output, and
 the application must be done.
 
+An input that Fencepost has made unreadable on purpose may have any output, or none.
+
 A command may supply the ids of either side instead.
 """
 
@@ -15,12 +17,13 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import blame
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
-from fencepost.checkers.kafka.application.rules import KEY_ORDER, REPEATED, SKIPPED
-from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Blame, Damage, reference
+from fencepost.checkers.kafka.application.rules import ABORTED, KEY_ORDER, REPEATED, SKIPPED
+from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Blame, Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Stored
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import AppFetch
 
 #: id -> its records. An id that a command has printed has None instead.
 _ById = dict[str, list[Stored | None]]
@@ -88,7 +91,9 @@ class Pipeline:
         self._inputs = self._by_id(sources, reader.facts.input_ids, self._source)
         self._without_id = 0
         self._outputs = self._by_id(sinks, reader.facts.output_ids, self._sink)
-        strangers = len(self._outputs.keys() - self._inputs.keys())
+        self._aborted = self._take_aborted()
+        # Where the id was in the unreadable value, the application may have made one up.
+        strangers = max(0, len(self._outputs.keys() - self._inputs.keys()) - reader.facts.droppable.count(None))
         #: The outputs that belong to no input. Each may be that of an input which seems to be skipped.
         self._unmatched = self._without_id + strangers
         self._check_ids(strangers)
@@ -105,9 +110,43 @@ class Pipeline:
                 self._without_id += 1
             else:
                 found.setdefault(own, []).append(record)
+        droppable = self._reader.facts.droppable
+        found = {name: records for name, records in found.items() if name not in droppable}
+        self._without_id = max(0, self._without_id - len(droppable))
         if self._without_id:
             self.gaps.append(f"{side} has {count(self._without_id, 'record')} without an id; check --key")
         return found
+
+    def _take_aborted(self) -> list[Stored]:
+        """Remove the outputs whose ids only aborted inputs have, and return those inputs."""
+        reader, found = self._reader, []
+        for partition in reader.of_topics(self._sources):
+            for offset, send in reader.aborted.get(partition.key, ()):
+                if send not in reader.contents or incomplete_output(reader, self._sources):
+                    continue
+                for place in range(len(send.records)):
+                    name = reader.contents[send].ids[place]
+                    if name is not None and name not in self._inputs and name in self._outputs:
+                        del self._outputs[name]
+                        found.append(Stored(offset + place, send, place))
+        return found
+
+    def _processed_aborted(self) -> Damage:
+        first = self._aborted[0]
+        return Damage(
+            f"The pipeline to {self._sink} processed {count(len(self._aborted), 'aborted record')} of {self._source}, "
+            f"the first at offset {first.offset} of {first.send.sent.key}",
+            self._blame_for_aborted(first),
+            self._end,
+            first.send.events,
+            records=[reference(one.send, one.place) for one in self._aborted[:NAMED_RECORDS]],
+        )
+
+    def _blame_for_aborted(self, record: Stored) -> Blame:
+        reads = (read for each in self._reader.of_topics([stored_topic(record)]) for read in each.reads)
+        if all(read.answer.read_committed for read in reads if isinstance(read.answer, AppFetch)):
+            return Party.APPLICATION_OR_LIBRARY.blamed("the broker had marked the transaction as aborted")
+        return Party.SETTING.blamed("its consumer reads uncommitted records", "Set isolation.level=read_committed")
 
     def _check_ids(self, strangers: int) -> None:
         facts = self._reader.facts
@@ -151,9 +190,11 @@ class Pipeline:
         )
 
     def findings(self) -> Iterator[Finding]:
-        """Yield the skipped, repeated and reordered inputs. Call it before reading `gaps`."""
+        """Yield the skipped, aborted, repeated and reordered inputs. Call it before reading `gaps`."""
         if (skipped := self._skipped()) is not None:
             yield Finding(SKIPPED, skipped, [*self._sources, *self._sinks])
+        if self._aborted:
+            yield Finding(ABORTED, self._processed_aborted(), self._sources)
         yield from self._repeated()
         yield from self.reordered()
 

@@ -161,7 +161,12 @@ class Progress:
         who = f"Group {group.name}{self.reader.facts.of_services(group.instances)}"
         blame = Party.APPLICATION_OR_LIBRARY.blamed(f"{partition} was assigned to it, but was never fetched")
         damage = Damage(
-            f"{who} made no progress {self._waited(since_us)}", blame, assignment, [assignment.index], group.name
+            f"{who} made no progress {self._waited(since_us)}",
+            blame,
+            assignment,
+            [assignment.index],
+            group.name,
+            stalled=[partition],
         )
         self.stalls.append((CONSUMER_PROGRESS, damage))
 
@@ -204,7 +209,9 @@ class Progress:
         """Whether a pipeline has fewer outputs than inputs. That shows unfinished work where no commit does."""
         reader, topics = self.reader, {each.topic for each in standing.partitions}
         return reader.facts.expect == "each" and any(
-            sinks and topics.intersection(sources) and reader.count_in(sinks) < reader.count_in(sources)
+            sinks
+            and topics.intersection(sources)
+            and reader.count_in(sinks) + len(reader.facts.droppable) < reader.count_in(sources)
             for sources, sinks in reader.facts.topics
         )
 
@@ -252,6 +259,7 @@ class Progress:
             [*record.send.events, *(event.index for event in membership[-3:])],
             standing.group.name,
             records=[reference(record.send, record.place)],
+            stalled=standing.behind,
         )
         self.stalls.append((CONSUMER_PROGRESS, damage))
 

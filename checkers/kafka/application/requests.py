@@ -64,6 +64,7 @@ class ApplicationReader(Reader):
     open_transactions: instance -> the last send of a transaction that it has not ended.
     timeouts_ms: the longest of each kind that the clients sent.
     commit_attempts: their invocations.
+    aborted: partition -> the first offset and the send of each batch that its log has as aborted.
     expired: partition -> the offset below which the fault `retention` has deleted its records.
     failed_calls: the steps towards a dependency that a fault has cut off or delayed.
     dependencies: those that it has called.
@@ -80,6 +81,7 @@ class ApplicationReader(Reader):
         self.faults: dict[int | None, Window] = {}
         self.open_transactions: dict[int, Send] = {}
         self.timeouts_ms: dict[str, int] = {}
+        self.aborted: dict[str, list[tuple[int, Send]]] = {}
         self.expired: dict[str, int] = {}
         self.commit_attempts: list[ev.AppCommit] = []
         self.failed_calls: list[ev.DependencyStep] = []
@@ -96,6 +98,11 @@ class ApplicationReader(Reader):
         return facts.first_event <= request.index < facts.last_event and (
             facts.own_client is None or request.client_id != facts.own_client
         )
+
+    def is_same_process(self, earlier: Send, later: Send) -> bool:
+        exits = (index for instance, index in self.facts.exits if instance == earlier.owner)
+        has_exited = any(earlier.sent.index < index <= later.sent.index for index in exits)
+        return (earlier.owner, earlier.life) == (later.owner, later.life) and not has_exited
 
     def of_topics(self, topics: list[str]) -> list[Partition]:
         """Return the partitions of these topics. A deleted topic counts unless it was created and used again."""
@@ -313,6 +320,11 @@ class ApplicationReader(Reader):
             ):
                 send.records = send.records or [""] * send.sent.count_
                 batches.append(Batch(offset, send.records, send))
+        self.aborted[event.key] = [
+            (offset, self._sends[name])
+            for name, offset, state in event.batches
+            if state == "aborted" and name in self._sends
+        ]
         partition.log = Log(
             batches,
             event,

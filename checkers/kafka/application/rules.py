@@ -9,6 +9,9 @@ TWICE = Rule("NoDuplicateWrite", "A retry writes no record twice.", "KIP-98", as
 ORDER = Rule("NoReorderedWrite", "A retry does not change the order of a producer's records.", "KIP-98", assumes=())
 SKIPPED = Rule("NoSkippedInput", "A pipeline passes no input without an output.", "manual", assumes=())
 REPEATED = Rule("NoRepeatedInput", "A pipeline has at most one output for each input.", "KIP-447", assumes=())
+ABORTED = Rule(
+    "NoAbortedInput", "A pipeline has no output for an input whose transaction was aborted.", "KIP-98", assumes=()
+)
 KEY_ORDER = Rule("NoReorderedOutput", "A pipeline keeps the order of the records of each key.", "manual", assumes=())
 SAME_OUTPUT = Rule(
     "SameOutput",

@@ -59,6 +59,7 @@ class Damage(NamedTuple):
     event: the one that shows it.
     others: the indexes of earlier events that are involved.
     records: the first records of an application that it concerns, as `reference` names them.
+    stalled: the partitions in which a stalled group has records left.
     """
 
     what: str
@@ -69,6 +70,7 @@ class Damage(NamedTuple):
     node: int | None = None
     cause: Cause = NO_CAUSE
     records: Sequence[str] = ()
+    stalled: Sequence[str] = ()
 
 
 def reference(send: Send, place: int) -> str:

@@ -4,7 +4,8 @@
 be written before it. Example: client 1 sends "p1-4", "p1-5" and "p1-6" to orders-0 in three batches. In the end "p1-6"
 is at offset 9 and "p1-4" at offset 11.
 
-Only sends of one channel have an order. A record's place is that of its first send and of its first copy.
+Only sends of one channel have an order. A record's place is that of its first send and of its first copy. A process
+that takes over from another, for example after an error has ended that, has an order of its own.
 """
 
 from collections.abc import Hashable, Iterator
@@ -30,7 +31,7 @@ def find_reordered(partition: Partition, log: Log, reader: Reader) -> Damage | N
     """Return the records of a log that are out of order."""
     latest: dict[Hashable, _Placed] = {}
     late: list[tuple[_Placed, _Placed]] = []
-    for placed in _placed(partition, log):
+    for placed in _placed(partition, log, reader):
         first, kept = placed.first, placed.stored.send
         # The retry of a producer without an id shows that two connections are the same producer's.
         channels = [first.channel] if first.is_idempotent else [first.channel, kept.channel]
@@ -51,7 +52,7 @@ def _is_in_sequence(one: Send, other: Send) -> bool:
     )
 
 
-def _placed(partition: Partition, log: Log) -> Iterator[_Placed]:
+def _placed(partition: Partition, log: Log, reader: Reader) -> Iterator[_Placed]:
     """Yield the first copies of the records that have an order. A batch that was sent only once is yielded whole."""
     sends = [send for send in partition.sends if send.channel is not None]
     resent = (
@@ -75,7 +76,8 @@ def _placed(partition: Partition, log: Log) -> Iterator[_Placed]:
                 yield _Placed(Stored(offset + place, send, place), send, 1)
             elif intent.meant == 1 and intent not in seen:
                 seen.add(intent)
-                yield _Placed(Stored(offset + place, send, place), intent.first, 1)
+                first = intent.first if reader.is_same_process(intent.first, send) else send
+                yield _Placed(Stored(offset + place, send, place), first, 1)
 
 
 def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]], reader: Reader) -> Damage:

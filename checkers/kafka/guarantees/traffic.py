@@ -216,6 +216,10 @@ class Reader(Consumer):
         """Return the cause of a send's loss, and the event of the leader that lacked it, if the history shows them."""
         return NO_CAUSE, None
 
+    def is_same_process(self, earlier: Send, later: Send) -> bool:
+        """Whether one process may have made both sends."""
+        return True
+
     def why_misplaced(self, partition: Partition, send: Send) -> Cause:
         """Return what else can explain a record that is repeated or out of order."""
         return NO_CAUSE

@@ -29,6 +29,7 @@ class Feeder:
 
     duration_us: how long it writes. With None it goes on until after the recovery, of which `steer` tells it.
     is_amount_fixed: without a duration, it holds its last records back until then, instead of writing more.
+    written_us: how much of its duration it has written.
     failure: why it has given up, or None.
     """
 
@@ -40,6 +41,7 @@ class Feeder:
         self._began_s = server.monotonic_s()
         self._is_over = threading.Event()
         self._writer = Writer(server, self._is_over)
+        self.written_us = 0
         self.failure: str | None = None
 
     def __enter__(self) -> Self:
@@ -85,3 +87,4 @@ class Feeder:
                 except InputError as error:
                     self.failure = None if self._is_over.is_set() else f"--feed: {error}"
                     return
+            self.written_us = fed_us

@@ -37,6 +37,7 @@ from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.processes.output_tail import LINES, hiding, inherited_secrets
 from fencepost.harness.application.processes.real_supervisor import RealSupervisor
 from fencepost.harness.application.results import load
+from fencepost.harness.application.results.client_bugs import suspects_in
 from fencepost.harness.application.results.missed_faults import why_not_connected
 from fencepost.harness.application.results.verdict import ApplicationResult, check_application
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -303,6 +304,7 @@ class LiveCluster:
         self._check_before()
         with self.server.locked() as execution:
             self._earlier_requests = execution.gateway.application_requests()
+            execution.census.tallies.clear()
             self.course.first_event = len(execution.recorder.events)
 
     def _check_before(self) -> None:
@@ -451,7 +453,8 @@ class LiveCluster:
             self._services.close()
         if supervisors:
             with self.server.locked() as execution:
-                course.ended_us = execution.cluster.now_us
+                course.ended_us, course.requests = execution.cluster.now_us, dict(execution.census.tallies)
+                course.suspects = suspects_in(course.requests, execution.recorder.events, course.ended_us)
             course.was_stopped = not all(supervisor.has_ended for supervisor in supervisors)
             course.environment_gap = load.why_processes_were_late(supervisors) or course.environment_gap
         with contextlib.ExitStack() as closing:
@@ -472,6 +475,7 @@ class LiveCluster:
     def _note_processes(self, course: Course, supervisor: Supervisor) -> None:
         course.note_failures(supervisor.failures)
         course.signalled = [*(course.signalled or ()), *supervisor.signalled()]
+        course.exits += supervisor.exits
         course.restarts += supervisor.restarts
 
     def _note_requests(self, course: Course, execution: WireExecution) -> None:

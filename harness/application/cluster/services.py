@@ -61,8 +61,7 @@ class RunningServices:
                 self._note_early_end()
                 return False
             self._note_start_of_feed()
-            feeder = Feeder(self._server, deployment.feeds, deployment.duration_us, deployment.expected.needs_baseline)
-            self._feeder = self._closing.enter_context(feeder)
+            self._feeder = self._closing.enter_context(self._new_feeder())
         return True
 
     def wait_for_feed(self) -> bool:
@@ -107,6 +106,10 @@ class RunningServices:
         self._feeder = None
 
     # --- the start ----------------------------------------------------------------------------------------------------
+
+    def _new_feeder(self) -> Feeder:
+        deployment = self._deployment
+        return Feeder(self._server, deployment.feeds, deployment.duration_us, deployment.expected.needs_baseline)
 
     def _prepare(self, service: Service, supervisor: Supervisor) -> bool:
         """Wait for the service's `ready`, and run its `after-ready`."""

@@ -1,7 +1,7 @@
 """Writes and reads records for a test, without a client library.
 
 The writer is a minimal idempotent producer (KIP-98). It uses the cluster's sockets, so its records are in the history
-and the recording. It needs only the oldest versions of three requests.
+and the recording. It needs only the oldest versions of its requests.
 """
 
 import struct
@@ -15,7 +15,7 @@ from typing import NamedTuple, TypeVar
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.results.missed_faults import partitions_so_far
-from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
+from fencepost.harness.wire.codec.batches import TRANSACTIONAL, BatchHeader, ClientRecord, encoded
 from fencepost.harness.wire.codec.schemas import error_codes
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.spec import Topic
@@ -34,6 +34,7 @@ Headers = Mapping[str, Data] | Iterable[tuple[str, Data]]
 
 #: The key and the version of each request.
 _PRODUCE, _METADATA, _INIT_PRODUCER_ID = (0, 3), (3, 1), (22, 0)
+_FIND_COORDINATOR, _ADD_PARTITIONS, _END_TXN = (10, 1), (24, 0), (26, 0)
 #: As a record's timestamp: the time at which it is written.
 NOW_MS = -1
 _NULL_STRING = struct.pack(">h", -1)
@@ -93,12 +94,40 @@ class Writer:
             shares.setdefault(chosen if partition is None else partition, []).append(stamped)
         try:
             for index, share in shares.items():
-                for batch in _batches(share):
-                    _patiently(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
-                    self._sequences[topic, index] += len(batch)
+                self._write_share(topic, index, share)
         except InputError:
             self._producer = None  # the last batch may have used its sequence numbers
             raise
+
+    def _write_share(self, topic: str, index: int, records: list[ClientRecord]) -> None:
+        for batch in _batches(records):
+            _patiently(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
+            self._sequences[topic, index] += len(batch)
+
+    def _write_aborted(self, topic: str, index: int, record: ClientRecord) -> None:
+        """Write a record in a transaction, and abort that."""
+
+        def attempt() -> None:
+            with self._server.locked() as execution:
+                leader = execution.newest_leader(f"{topic}-{index}")
+            name = _string(OWN_CLIENT_ID)
+            found = self._ask(leader, _FIND_COORDINATOR, name + b"\x01")
+            code, message_bytes = struct.unpack_from(">4xhh", found)
+            _check(topic, code)
+            (coordinator,) = struct.unpack_from(">i", found, 8 + max(0, message_bytes))
+            producer_id, epoch = self._new_producer(topic, coordinator, name)
+            producer = name + struct.pack(">qh", producer_id, epoch)
+            partition = struct.pack(">i", 1) + _string(topic) + struct.pack(">ii", 1, index)
+            _check(
+                topic, int.from_bytes(self._ask(coordinator, _ADD_PARTITIONS, producer + partition)[-2:], signed=True)
+            )
+            header = BatchHeader(
+                attributes=TRANSACTIONAL, producer_id=producer_id, producer_epoch=epoch, base_sequence=0
+            )
+            self._send(leader, (topic, index), header, [record], name)
+            _check(topic, int.from_bytes(self._ask(coordinator, _END_TXN, producer + b"\x00")[-2:], signed=True))
+
+        _patiently(self._server, topic, attempt, self._is_over)
 
     def _count_partitions(self, topic: str) -> int:
         with self._server.locked() as execution:
@@ -116,24 +145,35 @@ class Writer:
         with self._server.locked() as execution:
             leader = execution.newest_leader(f"{topic}-{index}")
         if self._producer is None:
-            code, producer_id, epoch = struct.unpack(
-                ">4xhqh", self._ask(leader, _INIT_PRODUCER_ID, _NULL_STRING + struct.pack(">i", -1))
-            )
-            _check(topic, code)
-            self._producer = producer_id, epoch
+            self._producer = self._new_producer(topic, leader)
             self._sequences.clear()
-        batch = encoded(
-            BatchHeader(
-                last_offset_delta=len(records) - 1,
-                base_timestamp_ms=records[0].timestamp_ms,
-                max_timestamp_ms=max(record.timestamp_ms for record in records),
-                producer_id=self._producer[0],
-                producer_epoch=self._producer[1],
-                base_sequence=self._sequences[topic, index],
-            ),
-            records,
+        producer_id, epoch = self._producer
+        header = BatchHeader(producer_id=producer_id, producer_epoch=epoch, base_sequence=self._sequences[topic, index])
+        self._send(leader, (topic, index), header, records)
+
+    def _new_producer(self, topic: str, broker_id: int, transactional_id: bytes = _NULL_STRING) -> tuple[int, int]:
+        timeout_ms = -1 if transactional_id == _NULL_STRING else _ATTEMPT_S * 1000
+        response = self._ask(broker_id, _INIT_PRODUCER_ID, transactional_id + struct.pack(">i", timeout_ms))
+        code, producer_id, epoch = struct.unpack(">4xhqh", response)
+        _check(topic, code)
+        return producer_id, epoch
+
+    def _send(
+        self,
+        leader: int,
+        place: tuple[str, int],
+        header: BatchHeader,
+        records: list[ClientRecord],
+        transactional_id: bytes = _NULL_STRING,
+    ) -> None:
+        topic, index = place
+        header = header._replace(
+            last_offset_delta=len(records) - 1,
+            base_timestamp_ms=records[0].timestamp_ms,
+            max_timestamp_ms=max(record.timestamp_ms for record in records),
         )
-        settings = _NULL_STRING + struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1)
+        batch = encoded(header, records)
+        settings = transactional_id + struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1)
         partition = _string(topic) + struct.pack(">iii", 1, index, len(batch))
         response = self._ask(leader, _PRODUCE, settings + partition + batch)
         _check(topic, struct.unpack_from(">4x8xh", response, len(_string(topic)))[0])

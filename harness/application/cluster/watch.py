@@ -46,6 +46,10 @@ class Status(NamedTuple):
     is_back: the faults have ended, and each group has all its members and has moved on since.
     behind: the instances of the groups that have records left; all if there is no such group.
     is_starting: as that of `Progress`.
+    is_drained: no group that commits has records left.
+    awaits_fault: one that was asked for has not begun.
+    time_us: when it was taken.
+    limit_us: the time limit for progress.
     """
 
     is_caught_up: bool
@@ -55,6 +59,10 @@ class Status(NamedTuple):
     is_back: bool = False
     behind: Sequence[int] = ()
     is_starting: bool = False
+    is_drained: bool = False
+    awaits_fault: bool = False
+    time_us: int = 0
+    limit_us: int = 0
 
 
 class ProgressWatch:
@@ -203,6 +211,10 @@ class ProgressWatch:
             has_recovered=is_working or not words,
             is_back=self._back_from_us == healed_us,
             is_starting=progress.is_starting,
+            is_drained=has_all_logs and not behind,
+            awaits_fault=next_fault_us is not None,
+            time_us=now_us,
+            limit_us=progress.limit_us,
             behind=instances or range(len(reader.facts.hosts)),
         )
 

@@ -89,6 +89,7 @@ class _Given:
             **{name: self._values[name] for name in ("key", "expect") if name in self._values},
             pipelines=tuple(dict.fromkeys(pipelines)),
             allow=tuple(reading.read_allowances(self._values.get("allow", ()))),
+            accepted=tuple(self._values.get("accept", ())),
             recover_within_us=self.time_us("recover_within"),
             verify=self.shell_command("verify"),
             input_ids=self.shell_command("input_ids"),

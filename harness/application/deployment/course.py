@@ -6,9 +6,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.application.deployment.description import Deployment, Expectations
+from fencepost.harness.application.deployment.unusual import Unusual
 from fencepost.harness.application.processes.signalled import Signalled
+from fencepost.harness.wire.broker.census import Tallies
+from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
@@ -99,6 +103,16 @@ class Course:
     #: Why a lack of progress or a failed `--verify` need not be the application's fault, or None.
     environment_gap: str | None = None
 
+    #: Its requests until it was stopped, and the known bugs of clients that they show.
+    requests: Tallies = field(default_factory=dict)
+    suspects: list[Suspect] = field(default_factory=list)
+    #: When a script first disturbed it, and its requests until then.
+    disturbed_us: int | None = None
+    early_requests: Tallies = field(default_factory=dict)
+    #: The unusual input that it has got, and the records among it that need no output, each with its topic.
+    unusual: Unusual | None = None
+    droppable: list[tuple[str, ClientRecord]] = field(default_factory=list)
+
     #: Further files of the stored run, which hold the application's text: name -> what writes it.
     files: dict[str, Callable[[Path], None]] = field(default_factory=dict)
 
@@ -112,6 +126,8 @@ class Course:
     #: The last lines that it printed, and how often an instance was started again.
     output: list[str] = field(default_factory=list)
     restarts: int = 0
+    #: As those of a `Supervisor`.
+    exits: list[tuple[int, int]] = field(default_factory=list)
     #: The instances that had stalled when it was stopped, and where they waited, a line for each place.
     stuck: Sequence[int] = ()
     waits: list[str] = field(default_factory=list)
@@ -164,6 +180,10 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         "was_stopped": course.was_stopped,
         "has_failed": bool(course.failures),
         "doubt": course.environment_gap,
+        "exits": [list(one) for one in course.exits] or None,
+        "droppable": contents.hashes(contents.id_of(record) for topic, record in course.droppable) or None,
+        "suspects": [list(one) for one in course.suspects] or None,
+        "accepted": list(course.expected.accepted) or None,
         "verified": None if course.verification is None else course.verification.code,
         "is_assertion": (course.verification is not None and course.verification.is_assertion) or None,
     }

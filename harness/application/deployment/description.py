@@ -60,12 +60,16 @@ class ClusterOptions:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expectations:
-    """What the application must do. `LiveCluster` documents the fields."""
+    """What the application must do. `LiveCluster` documents the fields.
+
+    accepted: the ids of `--accept`.
+    """
 
     pipelines: tuple[Pipeline, ...] = ()
     key: str = "key"
     expect: str = "each"
     allow: tuple[str, ...] = ()
+    accepted: tuple[str, ...] = ()
     recover_within_us: int | None = None
     verify: ShellCommand | None = None
     input_ids: ShellCommand | None = None

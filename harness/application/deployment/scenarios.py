@@ -5,6 +5,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from fencepost.histories.event import OK, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppFetchOffsets, AppRequest, GroupGeneration, Injected
 from fencepost.nemesis.core.events import APPLICATION, EXITED
 
@@ -122,6 +123,15 @@ class Scenario(NamedTuple):
         if self.deletes_input:
             return "its consumers have no backlog"
         return "it ends before the scenario does" if self.takes_time else None
+
+    @property
+    def hits_brokers(self) -> bool:
+        """Whether it stops a broker or deletes records."""
+        faults = self.faults(Layout([1], [0]))
+        stops = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
+        return self.deletes_input or any(
+            has_trait(one["kind"], stops) and one["target"] not in ("peer", "node 0") for one in faults
+        )
 
     def point(self, aim: Aim) -> str:
         """Return the step of the application that it waits for."""

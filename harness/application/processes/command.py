@@ -64,6 +64,8 @@ class Command(NamedTuple):
     service: its name, if it has one.
     directory: where it runs; None for our own.
     grace_us: the time between SIGTERM and SIGKILL.
+    backoff_us: the longest delay of a restart. The first has a fifth of it.
+    must_stay_up: an exit with code 0 is a failure too.
     """
 
     words: Sequence[str] | ShellCommand
@@ -78,6 +80,8 @@ class Command(NamedTuple):
     environment: Environment = Environment()
     grace_us: int = GRACE_US
     controls: Controls = Controls()
+    backoff_us: int = 0
+    must_stay_up: bool = False
 
     def words_with(self, values: Mapping[str, str]) -> list[str]:
         """Return the arguments for `subprocess`.

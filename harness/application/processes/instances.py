@@ -20,6 +20,7 @@ from fencepost.harness.wire.recording import Kind
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
+_BACKOFF_STEPS = 5
 _HOST_EVENTS = ("node-started", "node-stopped", "node-paused", "node-resumed")
 
 
@@ -42,6 +43,7 @@ class Instance:
     is_killed: a fault has killed its process, or has asked it to end.
     fault: the last fault for its process.
     stop: the `shutdown` that has sent SIGTERM, until that fault ends.
+    due_us: it is not started again before this time of the cluster.
     """
 
     number: int
@@ -53,6 +55,7 @@ class Instance:
     starts: int = 0
     started_s: float = 0.0
     failures: int = 0
+    due_us: int = 0
     fault: Signalled | None = None
     stop: Signalled | None = None
 
@@ -68,6 +71,8 @@ class Supervisor(ABC):
     failures: how they failed, a line each.
     variables: further ones for the environment.
     has_ended: an instance has failed, or all that were started have ended by themselves.
+    exits: the instance of each process that has failed by itself, and the length of the history then.
+    is_retiring: an instance that ends is not started again.
     stuck: the instances that `close` asks where they wait.
     waits: their answers, a line for each place.
     """
@@ -77,10 +82,11 @@ class Supervisor(ABC):
     ) -> None:
         self._server, self._command, self._variables = server, command, variables
         self.failures: list[str] = []
+        self.exits: list[tuple[int, int]] = []
         self.stuck: Sequence[int] = ()
         self.waits: list[str] = []
         self._signalled: list[Signalled] = []
-        self._is_closing = self.has_ended = False
+        self._is_closing = self.has_ended = self.is_retiring = False
         with server.locked() as execution:
             self._instances = {
                 host.node_id: Instance(index, host.running, host.paused)
@@ -207,23 +213,29 @@ class Supervisor(ABC):
         if (
             instance.process is None
             and instance.is_up
+            and instance.due_us <= self._server.execution.cluster.now_us
             and not (instance.is_done or instance.is_paused or self._is_closing)
         ):
             self._start(instance)
 
     def _note_end(self, instance: Instance, code: int) -> None:
-        if instance.is_killed:
+        if instance.is_killed or self.is_retiring:
+            instance.is_done = self.is_retiring
             return
         if self._command.on_exit is not None:
             self._command.on_exit(instance.number, code)
-        if code != 0:
+        has_failed = code != 0 or self._command.must_stay_up
+        if has_failed:
             instance.failures += 1
-        instance.is_done = code == 0 or instance.failures > self._command.restarts
-        if code != 0 and instance.is_done:
+            self.exits.append((instance.number, len(self._server.execution.recorder.events)))
+            delay_us = self._command.backoff_us * min(instance.failures, _BACKOFF_STEPS) // _BACKOFF_STEPS
+            instance.due_us = self._server.execution.cluster.now_us + delay_us
+        instance.is_done = not has_failed or instance.failures > self._command.restarts
+        if has_failed and instance.is_done:
             self.failures.append(self._failure(instance, code))
 
     def _failure(self, instance: Instance, code: int) -> str:
-        how = f"exited with code {code}" if code > 0 else f"was ended by signal {-code}"
+        how = f"exited with code {code}" if code >= 0 else f"was ended by signal {-code}"
         return f"the command failed: {instance_name(instance.number, self.service)} {how}"
 
     def _note_waits(self, number: int, dump: str) -> None:

@@ -66,6 +66,11 @@ class ApplicationResult:
         return self._run
 
     @property
+    def course(self) -> Course:
+        """What the harness knows about the run, beside its history."""
+        return self._course
+
+    @property
     def recording(self) -> Recording:
         """All that the clients sent."""
         return self._execution.recording
@@ -190,7 +195,9 @@ def check_application(
         data = report(run)
     own = next(result for result in run.results if result.checker in OWN_CHECKERS)
     records = {one.message: one.records for one in own.violations}
+    bugs = {one.message: one.client_bug for one in own.violations}
     for violation in data["violations"]:
+        violation["client_bug"] = bugs.get(violation["message"])
         violation["keys"] = keys_of(execution, course, records.get(violation["message"], ()))
         if violation["rule"] == VERIFIED.name and course.verification is not None:
             violation["output"] = course.verification.output

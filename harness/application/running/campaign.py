@@ -106,7 +106,7 @@ class ApplicationSubject:
             # It broke no rule, and one hiccup of the machine should not cost a long campaign its verdict.
             if was_late := result.verdict == "unknown" and was_only_late(result.run.gaps):
                 run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)
-            outcome = _outcome(run, result)
+            outcome = outcome_of(run, result)
             outcome.extra |= {"repeated_for_load": was_late}
             if not self.plan.deployment.keeps_records:  # the journal is in the store too
                 outcome.violations, outcome.details = list(map(without_records, outcome.violations)), []
@@ -150,7 +150,8 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
     return kept, notes
 
 
-def _outcome(run: Run, result: ApplicationResult) -> SeedOutcome:
+def outcome_of(run: Run, result: ApplicationResult) -> SeedOutcome:
+    """Return what a worker reports of a run."""
     data, about = result.data, result.data["application"]
     extra = {name: about[name] for name in ("checked", "not_checked", "faults", "refusals", "skip_waits", *TOTALS)}
     return SeedOutcome(

@@ -14,6 +14,7 @@ from fencepost.harness.application.cluster.live_cluster import DeployedCluster, 
 from fencepost.harness.application.deployment.course import Outputs
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.scenarios import Occurrence
+from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -32,6 +33,7 @@ class Run(NamedTuple):
     is_quiet: it is one of many, so its output is not shown, and Ctrl-C drops it instead of checking it.
     committing: the groups that commit offsets in a run without faults.
     only: the indexes of the instances that run, if the plan's `parts` allow fewer than all.
+    script: orders its input and further faults, if it is a run of a sweep.
     """
 
     name: str
@@ -43,10 +45,13 @@ class Run(NamedTuple):
     is_quiet: bool = False
     committing: Sequence[str] = ()
     only: Sequence[int] = ()
+    script: Script | None = None
 
     @property
     def service(self) -> str:
         """The service that its scenario is aimed at, and that needs `instances`; or nothing."""
+        if self.script is not None:
+            return self.script.service
         return next((one.aim.service for one in self.faults if isinstance(one, Occurrence) and one.aim), "")
 
 
@@ -116,7 +121,8 @@ class Plan:
 
     def new_cluster(self, run: Run, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run, not yet started. Raises InputError."""
-        return self.time.new_cluster(self.deployment.with_instances(run.instances, run.service), run, watch)
+        deployment = self.deployment if run.script is None else run.script.applied_to(self.deployment)
+        return self.time.new_cluster(deployment.with_instances(run.instances, run.service), run, watch)
 
     def run(self, run: Run, watch: ProgressListener) -> ApplicationResult:
         """Perform a run in a directory of its own, which is deleted afterwards. Raises InputError."""

@@ -5,6 +5,7 @@ from contextlib import closing
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.cluster.scripted_services import ScriptedServices
 from fencepost.harness.application.cluster.services import RunningServices, create_fed_topics
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
@@ -65,6 +66,7 @@ def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: Progress
 
     cluster.course.must_catch_up, cluster.course.committing = plan.deployment.until_caught_up, list(run.committing)
     watch.begin("running")
-    with closing(RunningServices(cluster.server, cluster.course, watch)) as services:
+    given = cluster.server, cluster.course, watch
+    with closing(RunningServices(*given) if run.script is None else ScriptedServices(*given, run.script)) as services:
         if services.start(supervise):
             services.wait_for_end()

@@ -8,7 +8,7 @@ from typing import Any
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.series import OF_SCENARIOS, Series
+from fencepost.checkers.core.series import OF_SCENARIOS, Series, is_accepted, is_by_chance
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.deployment.course import Outputs
 from fencepost.harness.application.deployment.scenarios import (
@@ -19,6 +19,7 @@ from fencepost.harness.application.deployment.scenarios import (
     Occurrence,
     Schedule,
 )
+from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.results.profile import Profile, profile_of
 from fencepost.harness.application.results.reduced import Reduced
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -48,6 +49,7 @@ class Outcome:
     not_applicable: why it cannot apply, if so.
     is_missed: it is not applicable only because the run never came to the scenario's moment.
     is_reference: it is a run without faults that was to come before the others.
+    is_of_all: `--schedule all` has chosen it.
     run: what was run.
     reduced: what has come of repeating and shrinking it.
     """
@@ -60,6 +62,13 @@ class Outcome:
     is_missed: bool = False
     run: Run | None = None
     reduced: Reduced | None = None
+    is_of_all: bool = False
+
+    @property
+    def is_accepted(self) -> bool:
+        """Whether `--accept` sets it aside."""
+        gaps = self.result.run.gaps if self.result is not None and self.verdict == "unknown" else ()
+        return is_accepted(gaps) and is_by_chance(gaps, OF_SCENARIOS)
 
     @property
     def verdict(self) -> str:
@@ -150,13 +159,13 @@ class ScheduleRunner:
     #: The schedules under which the application ended by itself.
     _finished: set[str] = field(default_factory=set)
 
-    def run_without_faults(self) -> Outcome:
+    def run_without_faults(self, script: Script | None = None) -> Outcome:
         """Run once, or twice for a baseline, and fill `reference`. Return the last run, which is stored if it fails."""
         twin, names = None, [BASELINE] * 2 if self.plan.needs_baseline else [NO_FAULTS]
         for number, name in enumerate(names, 1):
             title = f"run {number} of 2 without faults" if self.plan.needs_baseline else "a first run without faults"
             with self._timed(name, title) as (outcome, watch):
-                outcome.run = Run(name, self.seed, is_quiet=self.is_quiet)
+                outcome.run = Run(name, self.seed, is_quiet=self.is_quiet, script=script)
                 result = outcome.result = self.plan.run(outcome.run, watch)
                 if twin is not None and result.verdict == "valid" and (why := result.disagreement(twin)):
                     result = outcome.result = result.with_gap(Gap(GapKind.NOT_CHECKED, why))
@@ -195,6 +204,7 @@ class ScheduleRunner:
             if has_passed and self._needs_reference(schedules):  # it has shown several groups, and has hit only one
                 return self.run_all(schedules)
         for (schedule, _), outcome in zip(planned, outcomes, strict=False):
+            outcome.is_of_all = schedule.is_optional
             if schedule.is_optional and has_only_missed(schedule.name, outcome.result):
                 outcome.not_applicable = self._why_not_applicable(schedule)
                 outcome.is_missed = why_not_applicable(schedule.name, self.plan, self._used_apis) is None

@@ -144,6 +144,17 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     "The command is then stopped when it has caught up.",
     multiple=True,
 )
+@Option("--sweep", FLAG, "Fail each request of each service in each way, and try unusual input: one run for each.")
+@Option(
+    "--case cases", Text("NAME"), "Sweep only these cases: a name, a part of it, or a pattern with *.", multiple=True
+)
+@Option(
+    "--never",
+    Text("INPUT[:TOPIC]"),
+    "A sweep leaves out this input: unparsable, tombstone, repeated, aborted or new-partition.",
+    multiple=True,
+)
+@Option("--accept", Text("ID"), "Set aside the runs that only this known bug of a client fails.", multiple=True)
 @campaign_options
 def exec_command(words: tuple[str, ...], **options: Any) -> int:
     """Start a cluster, run a command against it, inject faults, and check what the command wrote.
@@ -151,6 +162,7 @@ def exec_command(words: tuple[str, ...], **options: Any) -> int:
     \b
     fencepost exec --init -- python app.py
     fencepost exec --schedule all
+    fencepost exec --sweep --jobs 4
     fencepost exec --topic orders:3 --schedule lost-ack -- python app.py
     fencepost exec --schedule all --pipeline orders:invoices -- java -jar app.jar
     fencepost exec --runs 50 --jobs 4 --pipeline orders:invoices -- ./app
@@ -181,12 +193,17 @@ def _init(words: Sequence[str], options: dict[str, Any]) -> int:
 
     if not words:
         raise InputError("--init: give the command to watch, as in `fencepost exec --init -- python app.py`")
-    refuse(["schedule", "runs", "time_limit", "junit"], "--init injects no fault and gives no verdict; leave it out")
+    refuse(
+        ["schedule", "sweep", "cases", "runs", "time_limit", "junit"],
+        "--init injects no fault and gives no verdict; leave it out",
+    )
     return write_file(plan_of(words, options, None)[0], options)
 
 
 def _refuse_misplaced_schedule(words: Sequence[str]) -> None:
     """The run would have no faults, and be VALID."""
+    if "--sweep" in words:
+        raise InputError("--sweep comes after the command, so no fault would be injected; put it before the command")
     for option, name in pairwise(words):
         if option == "--schedule" and {*name.split(",")} <= {"all", *SCENARIOS}:
             raise InputError(
@@ -223,7 +240,13 @@ def _require_programs(deployment: "Deployment") -> None:
 
 def is_campaign(options: dict[str, Any]) -> bool:
     """Return whether the options ask for more than one run of each schedule."""
-    return options["runs"] is not None or options["time_limit"] is not None
+    return options["runs"] is not None or options["time_limit"] is not None or _is_sweep(options)
+
+
+def _is_sweep(options: dict[str, Any]) -> bool:
+    """A schedule or a campaign on the command line replaces the sweep of a file."""
+    is_replaced = typed_parameters(["schedule", "runs"]) and not typed_parameters(["sweep", "cases"])
+    return bool(options.get("sweep") or options.get("cases")) and not is_replaced
 
 
 def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = None) -> int:
@@ -245,6 +268,11 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
     if (instead := click.get_current_context().obj) is not None:  # `replay` has read a stored command line
         return int(instead(plan))
     with interruptible(), suggesting_skips(plan, options):
+        if _is_sweep(options):
+            from fencepost.harness.cli.commands import application_sweep
+
+            return application_sweep.run_and_print(plan, options)
+        refuse(["never"], "use it with --sweep")
         if is_campaign(options):
             return application_campaign.run_and_print(plan, schedules, options, report)
         # A failure in virtual time is shrunk without a campaign too.
@@ -343,6 +371,7 @@ def read_deployment(
 def _read_arguments(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any]]:
     """Return the schedules that the options name, and the arguments of `describe`. Raises InputError."""
     from fencepost.harness.application.deployment.arguments import used_settings
+    from fencepost.harness.application.results.client_bugs import read_bug_ids
     from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, named, read_configuration, shape_of
     from fencepost.harness.runs.store import check_store
 
@@ -366,6 +395,7 @@ def _read_arguments(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, 
         **{name: options[name] / 1_000_000 for name in _TIMES if options.get(name) is not None},
         **{name: getattr(shape, name) for name in ("brokers", "controllers", "zookeepers", "combined")},
         "mode": mode,
+        "accept": read_bug_ids(options.get("accept", ())),
         "strict": options["no_excuses"],
         "properties": properties | {item.name: item.value for item in named(options, "broker_property")},
         "topic_config": {item.name: item.value for item in named(options, "topic_config")},

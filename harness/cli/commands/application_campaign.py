@@ -43,23 +43,15 @@ Report = Callable[[Campaign, Screen | None], Mapping[str, Any] | None]
 def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, Any], report: Report | None) -> int:
     """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
     first = options["seed"] if options["first"] is None else options["first"]
-    jobs = options["jobs"] or (available_cpus() if plan.is_exact else 1)
-    options = {**options, "first": first, "jobs": jobs}
-    _check(plan, schedules, options)
-    series, files = ScheduleRunner(plan, 1, lambda: remove_junit(options["junit"]), is_quiet=True), _changed_at()
+    options = {**options, "first": first, "jobs": wanted_jobs(plan, options)}
+    check_options(plan, schedules, options)
+    series, files = ScheduleRunner(plan, 1, lambda: remove_junit(options["junit"]), is_quiet=True), changed_at()
     reference = series.run_without_faults()
     assert reference.result is not None
-    if not _can_go_on(reference.result, series, schedules):
+    if not can_go_on(reference.result, series, schedules):
         application_output.reduce_exact_failures(plan, [reference], options)
-        return application_output.conclude([_never_valid(plan, reference)], False, plan.name, options)
-    if (file := plan.time.shared_file()) is not None and (jobs > 1 or options["dask"]):
-        why = f"the application writes to {file}; for several runs at once, keep its files in FENCEPOST_RUN_DIR"
-        if options["dask"]:
-            raise InputError(f"--dask: {why}")
-        remark(f"one run at a time, because {why}")
-        jobs = options["jobs"] = 1
-    if jobs > 1 and (shared := [name for name, time_ns in _changed_at().items() if files.get(name) != time_ns]):
-        remark(f"--jobs {jobs}: {shared[0]} changed during the run; runs must keep their files in FENCEPOST_RUN_DIR")
+        return application_output.conclude([never_valid(plan, reference)], False, plan.name, options)
+    options["jobs"] = possible_jobs(plan, options, files)
     schedules, notes = applicable(plan, series.reference, schedules) if schedules else ([], [])
     spec = replace(reference.result.run.spec, faults=[] if schedules else None, draw_from=plan.draw_from, duration_us=1)
     subject = ApplicationSubject(plan, series.reference, schedules)
@@ -92,7 +84,29 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
     return EXIT_CODES[done.verdict]
 
 
-def _check(plan: Plan, schedules: Sequence[Schedule], options: dict[str, Any]) -> None:
+def wanted_jobs(plan: Plan, options: Mapping[str, Any]) -> int:
+    """Return the value of --jobs, or its default."""
+    return int(options["jobs"] or (available_cpus() if plan.is_exact else 1))
+
+
+def possible_jobs(plan: Plan, options: Mapping[str, Any], files: Mapping[str, int]) -> int:
+    """Return how many runs can go on at once, and warn of files that they share. Raises InputError.
+
+    files: the result of `changed_at` before the run without faults.
+    """
+    jobs: int = options["jobs"]
+    if (file := plan.time.shared_file()) is not None and (jobs > 1 or options["dask"]):
+        why = f"the application writes to {file}; for several runs at once, keep its files in FENCEPOST_RUN_DIR"
+        if options["dask"]:
+            raise InputError(f"--dask: {why}")
+        remark(f"one run at a time, because {why}")
+        return 1
+    if jobs > 1 and (shared := [name for name, time_ns in changed_at().items() if files.get(name) != time_ns]):
+        remark(f"--jobs {jobs}: {shared[0]} changed during the run; runs must keep their files in FENCEPOST_RUN_DIR")
+    return jobs
+
+
+def check_options(plan: Plan, schedules: Sequence[Schedule], options: dict[str, Any]) -> None:
     """Raise InputError before anything has run."""
     try:
         application_kinds(plan.draw_from, plan.deployment.cluster.mode)
@@ -106,7 +120,7 @@ def _check(plan: Plan, schedules: Sequence[Schedule], options: dict[str, Any]) -
         raise InputError("--port: several runs at once cannot listen on the same ports; use --jobs 1")
 
 
-def _changed_at() -> dict[str, int]:
+def changed_at() -> dict[str, int]:
     """Return when each file of the working directory was changed, except for what looks like a log."""
     times = {}
     try:
@@ -118,14 +132,14 @@ def _changed_at() -> dict[str, int]:
     return times
 
 
-def _can_go_on(result: ApplicationResult, series: ScheduleRunner, schedules: Sequence[Schedule]) -> bool:
+def can_go_on(result: ApplicationResult, series: ScheduleRunner, schedules: Sequence[Schedule]) -> bool:
     """Whether runs with faults can say anything. A busy machine may be less so in the next run."""
     is_busy = result.verdict == "unknown" and all(gap.kind.reported == GapKind.ENVIRONMENT for gap in result.run.gaps)
     has_steps = bool(schedules or (series.reference.profile and series.reference.profile.points))
     return has_steps and (result.verdict == "valid" or (is_busy and not series.plan.needs_baseline))
 
 
-def _never_valid(plan: Plan, reference: Outcome) -> Outcome:
+def never_valid(plan: Plan, reference: Outcome) -> Outcome:
     """Return the run without faults as the campaign's only result."""
     if reference.result is not None and reference.verdict == "valid":
         why = "the application neither wrote, fetched nor committed, so there is no step to aim a fault at"

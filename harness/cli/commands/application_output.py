@@ -146,7 +146,10 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conc
     _add_total(screen, outcomes, conclusion)
     by_verdict: dict[str, list[Outcome]] = {"invalid": [], "unknown": [], "valid": [], NOT_APPLICABLE: []}
     for outcome in outcomes:
-        by_verdict[outcome.verdict].append(outcome)
+        if not outcome.is_accepted:
+            by_verdict[outcome.verdict].append(outcome)
+    accepted = ", ".join(outcome.name for outcome in outcomes if outcome.is_accepted)
+    screen.listed("accepted", [f"{accepted} (a known bug of a client)"] if accepted else [])
     for label, name in (("failed", "invalid"), ("unknown", "unknown")):
         causes = _by_reason(by_verdict[name])
         screen.listed(label, [causes] if causes else [])
@@ -155,6 +158,7 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conc
     not_run = _by_reason(by_verdict[NOT_APPLICABLE])
     screen.listed("not run", [not_run] if not_run else [], Rank.IMPORTANT if verdict == "unknown" else rank)
     _add_triggered(screen, outcomes)
+    _add_left_to_sweep(screen, outcomes, verdict)
     runs = [outcome.result.data for outcome in outcomes if outcome.result is not None]
     refusals = dict.fromkeys(line for run in runs for line in run["application"]["refusals"])
     if verdict == "valid":
@@ -204,6 +208,12 @@ def _add_total(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conclusi
         screen.listed("unknown", [gap.message for gap in conclusion.gaps])
 
 
+def _add_left_to_sweep(screen: Screen, outcomes: Sequence[Outcome], verdict: str) -> None:
+    if any(outcome.is_of_all for outcome in outcomes):
+        left = "each request's errors, unusual input, moved partitions (--sweep)"
+        screen.listed("not tried", [left], Rank.ALWAYS if verdict == "valid" else Rank.HINT)
+
+
 def _add_triggered(screen: Screen, outcomes: Sequence[Outcome]) -> None:
     applicable = [one for one in outcomes if one.verdict != NOT_APPLICABLE]
     happened = [one.name for one in applicable if not _is_not_triggered(_data(one))]
@@ -229,6 +239,7 @@ def _print_table(page: Printer, outcomes: Sequence[Outcome], conclusion: Conclus
     page.line()
     _add_total(screen := Screen(page, verbose=True), outcomes, conclusion)
     _add_triggered(screen, outcomes)
+    _add_left_to_sweep(screen, outcomes, conclusion.verdict)
     screen.show()
 
 
@@ -278,6 +289,8 @@ def junit_cases(outcomes: Sequence[Outcome]) -> Iterator[junit.Case]:
             yield junit.Case(
                 outcome.name, junit.SKIPPED, f"not applicable: {outcome.not_applicable}", seconds=outcome.seconds
             )
+        elif outcome.is_accepted and combine(outcomes).verdict != "unknown":
+            yield junit.Case(outcome.name, junit.SKIPPED, "set aside by --accept", seconds=outcome.seconds)
         else:
             case = junit.case_of(
                 outcome.name, result.data, result.data["replay"] or "the run was not stored", outcome.seconds

@@ -5,6 +5,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.analysis.coverage import checked_words, coverage_words, never_reached
 from fencepost.harness.analysis.skips import skip_counts
 from fencepost.harness.cli import options as shared
@@ -126,6 +127,8 @@ def add_verdict(
     output.add_guarantees(screen, verdict, conclusion.claims)
     _add_failures(screen, campaign, dict(smallest))
     _add_unknown(screen, campaign)
+    if accepted := campaign.series.set_aside[GapKind.ACCEPTED]:
+        screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, set aside by --accept"])
     add_table()
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
@@ -232,8 +235,8 @@ def verdict_words(campaign: Campaign) -> str:
     if conclusion.gaps:
         return f"{conclusion.gaps[0].message}."
     words = guarantees.runs_words(runs - unknown, guarantees.faults_in(conclusion.claims))
-    if unknown:
-        words += f" ({unknown} more had no fault injected)"
+    if idle := unknown - campaign.series.set_aside[GapKind.ACCEPTED]:
+        words += f" ({idle} more had no fault injected)"
     return f"{words}: {joined(spec.bugs)} was not caught" if campaign.config.sought else words
 
 

@@ -24,11 +24,13 @@ class Sender(NamedTuple):
 class Tally(NamedTuple):
     """The requests of one `Sender`.
 
+    first_us: when the first of them left.
     last, last_us: the latest of them, and when it left.
     response: the latest that has arrived, or None.
     """
 
     times: int
+    first_us: int
     last: RequestFrame
     last_us: int
     response: Values | None = None
@@ -46,8 +48,10 @@ class Census:
 
     def on_request(self, frame: RequestFrame) -> None:
         for sender in _senders(frame):
-            before = self.tallies.get(sender) or Tally(0, frame, 0)
-            self.tallies[sender] = Tally(before.times + 1, frame, self._cluster.now_us, before.response)
+            before = self.tallies.get(sender) or Tally(0, self._cluster.now_us, frame, 0)
+            self.tallies[sender] = Tally(
+                before.times + 1, before.first_us, frame, self._cluster.now_us, before.response
+            )
 
     def on_response(self, response: ResponseFrame) -> None:
         for sender in _senders(response.request):

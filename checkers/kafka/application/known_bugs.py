@@ -1,0 +1,46 @@
+"""Attributes a finding to a known bug of a client library, whose signs the harness has seen in the requests."""
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
+
+
+class Suspect(NamedTuple):
+    """A known bug whose signs a run has.
+
+    name: the id that `--accept` takes.
+    symptom, workaround: for the message.
+    rules: those that it can break.
+    subjects: the groups and topics that it has affected.
+    partitions: if there are any, it explains no stall of another partition.
+    needs_proof: it explains only a finding for which the history itself shows that a library is at fault.
+    """
+
+    name: str
+    library: str
+    symptom: str
+    workaround: str
+    rules: Sequence[str]
+    subjects: Sequence[str] = ()
+    partitions: Sequence[str] = ()
+    needs_proof: bool = False
+
+    def explains(self, rule: Rule, damage: Damage, subjects: Iterable[str]) -> bool:
+        """Return whether it accounts for all of a finding about these groups or topics."""
+        parties = [Party.LIBRARY] if self.needs_proof else [Party.LIBRARY, Party.APPLICATION_OR_LIBRARY]
+        return (
+            rule.name in self.rules
+            and damage.blame.party in parties
+            and not set(self.subjects).isdisjoint(subjects)
+            and (not self.partitions or set(self.partitions).issuperset(damage.stalled))
+        )
+
+    @property
+    def blame(self) -> Blame:
+        """The sentences that name it."""
+        return Party.LIBRARY.blamed(
+            f"this is a known bug of {self.library}, which {self.symptom}",
+            f"{self.workaround}, or set such runs aside with --accept {self.name}",
+        )

@@ -1,0 +1,160 @@
+"""Runs the services of a deployment through the steps of a script."""
+
+import math
+from collections.abc import Callable, Sequence
+
+from fencepost.harness.application.cluster import injection
+from fencepost.harness.application.cluster.feeder import Feeder
+from fencepost.harness.application.cluster.services import RunningServices
+from fencepost.harness.application.cluster.unusual_input import UnusualWriter
+from fencepost.harness.application.cluster.watch import Status
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.script import Action, Script, Step
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.application.processes.command import Command
+from fencepost.harness.application.processes.instances import Supervisor
+from fencepost.harness.application.results.moves import Moves
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.histories.vocabulary import AppFetch, AppJoin
+
+#: How many times faster than its rate a feed writes.
+_SPEEDS = {Action.FEED: 1.0, Action.RUSH: 5.0, Action.BURST: math.inf}
+#: The longest wait for something that may never come. It is longer than the usual session and transaction timeouts.
+_PATIENCE_US = 70_000_000
+#: The longest wait for the groups to move on after the faults. Some commit again only after the next record.
+_RECOVERY_US = 5_000_000
+
+
+class _PacedFeeder(Feeder):
+    """Writes only as far as it has been allowed to."""
+
+    def __init__(self, server: ClusterServer, course: Course, total_us: int) -> None:
+        super().__init__(server, course.deployment.feeds, total_us)
+        self._writer = self.writer = UnusualWriter(server, self._is_over, course)
+        #: The position that it may reach, when it is to be there, and its speed until then.
+        self._goal = 0, 0.0, math.inf
+
+    def allow(self, amount_us: int, speed: float) -> None:
+        self._goal = self._goal[0] + amount_us, self._server.monotonic_s() + amount_us / speed / 1_000_000, speed
+
+    @property
+    def is_waiting(self) -> bool:
+        return self.written_us >= self._goal[0] or self.is_done
+
+    def _elapsed_us(self) -> int:
+        goal_us, due_s, speed = self._goal
+        left_s = due_s - self._server.monotonic_s()
+        return max(self.written_us, goal_us - round(left_s * speed * 1_000_000)) if left_s > 0 else goal_us
+
+
+class ScriptedServices(RunningServices):
+    """Takes the steps of a script, and then waits for the end as any run does."""
+
+    def __init__(self, server: ClusterServer, course: Course, watch: ProgressListener, script: Script) -> None:
+        super().__init__(server, course, watch)
+        self._script = script
+        self._own = course.deployment.numbers_of(script.service)
+        self._moves = Moves(self._own)
+        #: How many events it has read, and how many moves there were before the last step that can cause one.
+        self._events, self._earlier_moves = course.first_event, 0
+        self._has_fetched = self._has_joined = False
+        course.is_seeded = True
+
+    def start(self, supervise: Callable[[Command, Sequence[int]], Supervisor]) -> bool:
+        self._supervise = supervise
+        spare = self._own[-1] if self._script.has_spare else None
+        return super().start(lambda command, numbers: supervise(command, [one for one in numbers if one != spare]))
+
+    def wait_for_end(self) -> None:
+        if all(map(self._take, self._script.steps)):
+            super().wait_for_end()
+        elif self._feeder is not None:
+            self._note_early_end()
+
+    def _new_feeder(self) -> Feeder:
+        return _PacedFeeder(self._server, self._course, sum(step.amount_us for step in self._script.steps))
+
+    def _take(self, step: Step) -> bool:
+        """Return whether the run can go on."""
+        match step.action:
+            case Action.FEED | Action.RUSH | Action.BURST:
+                return self._feed(step)
+            case Action.AWAIT_WORK:
+                return self._until(lambda _: self._has_fetched, _PATIENCE_US)
+            case Action.DRAIN:
+                began_us = self._now_us
+                return self._until(lambda status: status.is_drained and status.time_us > began_us)
+            case Action.SETTLE:
+                return self._settle()
+            case Action.AWAIT_MOVE:
+                return self._until(lambda _: len(self._moves.found) > self._earlier_moves, _PATIENCE_US)
+            case Action.JOIN:
+                self._disturb(step)
+                service = self._deployment.instances[self._own[-1]]
+                self._started.append((service, self._supervise(service.command, self._own[-1:])))
+                return self._until(lambda _: self._has_joined, _PATIENCE_US)
+            case Action.LEAVE:
+                self._started[-1][1].is_retiring = True
+                self._disturb(step)
+            case Action.INJECT:
+                self._disturb(step)
+            case Action.HEAL:
+                self._server.end_faults()
+        return True
+
+    def _feed(self, step: Step) -> bool:
+        feeder, script = self._feeder, self._script
+        assert isinstance(feeder, _PacedFeeder)
+        if script.unusual is not None and step.action is Action.BURST and self._course.unusual is None:
+            feeder.writer.due = script.unusual, script.topic
+        feeder.allow(step.amount_us, _SPEEDS[step.action])
+        return self._until(lambda _: feeder.is_waiting) and feeder.failure is None
+
+    def _disturb(self, step: Step) -> None:
+        self._read_events()
+        self._earlier_moves = len(self._moves.found)
+        if self._course.disturbed_us is None:
+            with self._server.locked() as execution:
+                self._course.disturbed_us, self._course.early_requests = self._now_us, dict(execution.census.tallies)
+        if step.faults:
+            injection.inject(self._server, self._course, step.faults)
+
+    def _settle(self) -> bool:
+        """A fault that has not come is cancelled, because no input would be left to show the recovery from it."""
+        began_us = self._now_us
+
+        def is_over(status: Status) -> bool:
+            return status.time_us > max(began_us, self._progress.healed_us) and not status.awaits_fault
+
+        if not self._until(is_over, _PATIENCE_US):
+            return False
+        if self._progress.status().awaits_fault:
+            self._server.end_faults()
+        return self._until(lambda status: status.is_back, _RECOVERY_US)
+
+    def _until(self, is_done: Callable[[Status], bool], patience_us: int | None = None) -> bool:
+        """Wait for a condition, and return whether the run can go on.
+
+        patience_us: it goes on all the same so long after the faults, or before the lack of input looks like a stall.
+        """
+        began_us = self._now_us
+
+        def is_over(status: Status) -> bool:
+            self._read_events()
+            waited_us = status.time_us - max(began_us, self._progress.healed_us)
+            return is_done(status) or (patience_us is not None and waited_us > min(patience_us, status.limit_us // 2))
+
+        limit_us = self._deployment.timeout_us + (self._deployment.duration_us or 0)
+        return self._wait(is_over, limit_us, self._late("caught up"))
+
+    def _read_events(self) -> None:
+        events = self._server.execution.recorder.events[self._events :]
+        self._events += len(events)
+        for event in events:
+            self._moves.feed(event)
+            self._has_fetched |= isinstance(event, AppFetch) and event.instance in self._own
+            self._has_joined |= isinstance(event, AppJoin) and event.instance == self._own[-1]
+
+    @property
+    def _now_us(self) -> int:
+        return self._server.execution.cluster.now_us

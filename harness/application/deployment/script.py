@@ -1,0 +1,96 @@
+"""The course of a run in which input, faults and instances come in a fixed order. It is plain data."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.scenarios import faults_from_json
+from fencepost.harness.application.deployment.unusual import Unusual
+
+#: A service that fails for ever is a stall, which ends the run long before so many restarts.
+_RESTARTS = 10_000
+_BACKOFF_US = 5_000_000
+#: No fault of a script lasts longer.
+LONGEST_FAULT_US = 1_000_000_000
+
+
+class Action(StrEnum):
+    """What a step does."""
+
+    #: Let the feeds write `amount_us` of their input: at their rate, faster, or at once.
+    FEED = "feed"
+    RUSH = "rush"
+    BURST = "burst"
+    #: Wait until the service has fetched a record.
+    AWAIT_WORK = "await-work"
+    #: Wait until the groups have committed all input so far.
+    DRAIN = "drain"
+    #: Add `faults`.
+    INJECT = "inject"
+    #: Wait until the faults have come and gone.
+    SETTLE = "settle"
+    #: End the faults.
+    HEAL = "heal"
+    #: Start the spare instance, and wait until it asks to join its group.
+    JOIN = "join"
+    #: Add `faults`, which stop the spare instance, and do not start it again.
+    LEAVE = "leave"
+    #: Wait until a partition has got a new owner, since the last step that can cause that.
+    AWAIT_MOVE = "await-move"
+
+
+class Step(NamedTuple):
+    """One step of a script. `Action` says which fields it has."""
+
+    action: Action
+    amount_us: int = 0
+    faults: Sequence[Any] = ()
+
+
+class Restart(StrEnum):
+    """After which exits an instance is started again, beyond what the deployment says."""
+
+    NEVER = "never"
+    ON_FAILURE = "on-failure"
+    ALWAYS = "always"
+
+
+class Script(NamedTuple):
+    """What happens in a run once its services are ready.
+
+    service: the one that it tests.
+    unusual, topic: the input that is to be among the first burst for that topic.
+    """
+
+    steps: Sequence[Step] = ()
+    service: str = ""
+    restart: Restart = Restart.NEVER
+    unusual: Unusual | None = None
+    topic: str = ""
+
+    @property
+    def has_spare(self) -> bool:
+        """Whether the last instance of the service waits for its step."""
+        return any(step.action is Action.JOIN for step in self.steps)
+
+    def applied_to(self, deployment: Deployment) -> Deployment:
+        """Return the deployment with the restarts, and with time for the faults."""
+        if self.restart is Restart.NEVER:
+            return deployment
+        limit_us = deployment.expected.recover_within_us
+        policy: dict[str, Any] = {
+            "restarts": _RESTARTS,
+            "backoff_us": min(_BACKOFF_US, limit_us // 10) if limit_us else _BACKOFF_US,
+            "must_stay_up": self.restart is Restart.ALWAYS,
+        }
+        services = tuple(replace(one, command=one.command._replace(**policy)) for one in deployment.services)
+        return replace(deployment, services=services, timeout_us=deployment.timeout_us + LONGEST_FAULT_US)
+
+
+def script_from_json(data: Sequence[Any]) -> Script:
+    """Return a script that JSON has turned into lists. Raises TypeError or ValueError for other data."""
+    steps, service, restart, unusual, topic = data
+    read = [Step(Action(action), int(amount_us), faults_from_json(faults)) for action, amount_us, faults in steps]
+    return Script(read, str(service), Restart(restart), unusual and Unusual(unusual), str(topic))

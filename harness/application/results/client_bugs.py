@@ -1,0 +1,197 @@
+"""The known bugs of client libraries that can be told by their requests.
+
+`docs/explanation/bugs-found-in-clients.md` describes each. A function here gets what one instance has sent, and
+returns the bug with the groups and topics that it has affected. Without any, the instance shows no sign of it.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+
+from fencepost.checkers.kafka.application import rules
+from fencepost.checkers.kafka.application.known_bugs import Suspect
+from fencepost.harness.wire.broker.census import Tallies, Tally
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppProduce
+from fencepost.model.protocol import errors
+
+#: A client that has not sent the next request after this time is not about to.
+_SILENCE_US = 3_000_000
+_STALLS = (rules.CONSUMER_PROGRESS.name, rules.PRODUCER_PROGRESS.name)
+_TRANSACTIONAL = ("InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn")
+#: The names under which bindings report librdkafka.
+_ALIASES = {"librdkafka": ("rdkafka", "confluent-kafka")}
+
+
+@dataclass(frozen=True, slots=True)
+class _Traffic:
+    """The requests of one instance until it was stopped.
+
+    writes: the completions of its batches.
+    """
+
+    tallies: Tallies
+    writes: Sequence[AppProduce]
+    ended_us: int
+
+    def uses(self, library: str) -> bool:
+        """A library gives its name in ApiVersions (KIP-511), or in its default client id."""
+        frames = [tally.last for tally in self.tallies.values()]
+        names = [f"{one.header.client_id} {one.message.get('client_software_name')}".lower() for one in frames]
+        return any(alias in name for name in names for alias in _ALIASES.get(library, [library.lower()]))
+
+    def of(self, request: str) -> dict[str, Tally]:
+        return {sender.subject: tally for sender, tally in self.tallies.items() if sender.request == request}
+
+    def last_us(self, *requests: str) -> int:
+        return max((tally.last_us for request in requests for tally in self.of(request).values()), default=0)
+
+    def is_last(self, tally: Tally | None, *following: str) -> bool:
+        """Whether none of the requests that are due after this one has come."""
+        return tally is not None and self.last_us(*following) < tally.last_us < self.ended_us - _SILENCE_US
+
+    @property
+    def work(self) -> list[str]:
+        """Its groups and its output topics."""
+        return [*self.of("OffsetFetch"), *self.of("Produce")]
+
+
+def _asks_old_leader(bug: Suspect, traffic: _Traffic) -> Suspect:
+    since_us = max(traffic.last_us("Metadata") + _SILENCE_US, traffic.ended_us - _SILENCE_US)
+    refused = [
+        f"{topic['name']}-{partition['partition_index']}"
+        for tally in traffic.of("ListOffsets").values()
+        if tally.response is not None and tally.last_us > since_us
+        for topic in tally.response["topics"]
+        for partition in topic["partitions"]
+        if partition.get("error_code") == errors.NOT_LEADER_OR_FOLLOWER
+    ]
+    return bug._replace(subjects=list(traffic.of("OffsetFetch")), partitions=refused) if refused else bug
+
+
+def _has_sequence_gap(bug: Suspect, traffic: _Traffic) -> Suspect:
+    last = {one.key: one for one in traffic.writes}
+    has_gap = any(one.error == errors.OUT_OF_ORDER_SEQUENCE_NUMBER for one in last.values())
+    return bug._replace(subjects=traffic.work) if has_gap else bug
+
+
+def _drops_offset_fetch(bug: Suspect, traffic: _Traffic) -> Suspect:
+    groups = [
+        group["group_id"]
+        for tally in traffic.of("OffsetFetch").values()
+        if tally.response is not None and traffic.is_last(tally)
+        for group in tally.response["groups"]
+        if group["error_code"] == errors.NOT_COORDINATOR
+    ]
+    return bug._replace(subjects=groups)
+
+
+def _never_sends_offsets(bug: Suspect, traffic: _Traffic) -> Suspect:
+    added = [one for one in traffic.of("AddOffsetsToTxn").values() if one.response and not one.response["error_code"]]
+    hangs = any(traffic.is_last(one, "TxnOffsetCommit", "EndTxn", "InitProducerId") for one in added)
+    return bug._replace(subjects=traffic.work) if hangs else bug
+
+
+def _forgets_request(bug: Suspect, traffic: _Traffic) -> Suspect:
+    lookup = traffic.of("FindCoordinator").get("transaction")
+    is_found = lookup is not None and lookup.response is not None and not lookup.response["error_code"]
+    return bug._replace(subjects=traffic.work) if is_found and traffic.is_last(lookup, *_TRANSACTIONAL) else bug
+
+
+def _began_new_epoch(bug: Suspect, traffic: _Traffic) -> Suspect:
+    bumped = [one for one in traffic.writes if one.producer and one.producer[1] and one.transactional_id is None]
+    return bug._replace(subjects=sorted({topic_of(one.key) for one in bumped}))
+
+
+def _had_failed_write(bug: Suspect, traffic: _Traffic) -> Suspect:
+    return bug._replace(subjects=sorted({topic_of(one.key) for one in traffic.writes if one.error}))
+
+
+_WATCHDOG = "Let a watchdog end the process"
+_SIGNS: dict[Suspect, Callable[[Suspect, _Traffic], Suspect]] = {
+    Suspect(
+        "aiokafka-list-offsets",
+        "aiokafka",
+        "repeats ListOffsets at the old leader",
+        "Lower metadata_max_age_ms",
+        (rules.CONSUMER_PROGRESS.name,),
+    ): _asks_old_leader,
+    Suspect(
+        "aiokafka-sequence-gap",
+        "aiokafka",
+        "uses up the sequence numbers of a failed batch",
+        "Replace the producer after a failed send",
+        _STALLS,
+    ): _has_sequence_gap,
+    Suspect(
+        "kafka-python-transaction",
+        "kafka-python",
+        "forgets a transactional request while it looks for the coordinator",
+        _WATCHDOG,
+        _STALLS,
+    ): _forgets_request,
+    Suspect(
+        "librdkafka-offset-fetch",
+        "librdkafka",
+        "does not repeat an OffsetFetch that got NOT_COORDINATOR",
+        _WATCHDOG,
+        (rules.CONSUMER_PROGRESS.name,),
+    ): _drops_offset_fetch,
+    Suspect(
+        "librdkafka-send-offsets", "librdkafka", "sends no TxnOffsetCommit after AddOffsetsToTxn", _WATCHDOG, _STALLS
+    ): _never_sends_offsets,
+    Suspect(
+        "librdkafka-new-epoch",
+        "librdkafka",
+        "sends a written batch again under a new epoch",
+        "Use transactions",
+        (rules.TWICE.name, rules.REPEATED.name),
+        needs_proof=True,
+    ): _began_new_epoch,
+    Suspect(
+        "kafkajs-sequence",
+        "KafkaJS",
+        "gives the sequence number of a failed send to another",
+        "Await each send before the next",
+        (rules.LOST.name, rules.TWICE.name, rules.REPEATED.name),
+        needs_proof=True,
+    ): _had_failed_write,
+    Suspect(
+        "sarama-sequence",
+        "sarama",
+        "reuses sequence numbers after a failed send",
+        "Send one message at a time",
+        (rules.LOST.name,),
+        needs_proof=True,
+    ): _began_new_epoch,
+}
+BUG_IDS = [bug.name for bug in _SIGNS]
+
+
+def read_bug_ids(texts: Iterable[str]) -> tuple[str, ...]:
+    """Return the ids that `--accept` names. Raises InputError."""
+    names = [name.strip() for text in texts for name in text.split(",")]
+    for name in names:
+        if name not in BUG_IDS:
+            raise InputError(f"--accept {name!r:.60}: there is no such known bug; {did_you_mean(name, BUG_IDS)}")
+    return tuple(names)
+
+
+def suspects_in(tallies: Tallies, events: Sequence[Event], ended_us: int) -> list[Suspect]:
+    """Return the bugs whose signs an application had when it was stopped, each with all that it has affected."""
+    writes = [
+        one for one in events if isinstance(one, AppProduce) and one.type != INVOKE and one.client_id != OWN_CLIENT_ID
+    ]
+    found: dict[Suspect, Suspect] = {}
+    for instance in sorted({sender.instance for sender in tallies}):
+        own = {sender: tally for sender, tally in tallies.items() if sender.instance == instance}
+        traffic = _Traffic(own, [one for one in writes if one.instance == instance], ended_us)
+        for bug, look in _SIGNS.items():
+            if traffic.uses(bug.library) and (seen := look(bug, traffic)).subjects:
+                known = found.get(bug, bug)
+                found[bug] = bug._replace(
+                    subjects=[*known.subjects, *seen.subjects], partitions=[*known.partitions, *seen.partitions]
+                )
+    return list(found.values())

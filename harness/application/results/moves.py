@@ -1,0 +1,44 @@
+"""Follows which instance of a service owns each partition."""
+
+from collections.abc import Collection
+from typing import NamedTuple
+
+from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import AppAssignment
+
+
+class Move(NamedTuple):
+    """A partition has got a new owner.
+
+    earlier: the instances that have owned it before, in their order.
+    """
+
+    partition: str
+    assignment: AppAssignment
+    earlier: tuple[int, ...]
+
+    @property
+    def is_return(self) -> bool:
+        """Whether its new owner has had it before."""
+        return self.assignment.instance in self.earlier
+
+
+class Moves:
+    """Reads a history, event by event.
+
+    found: the moves to these instances so far, with the first assignment of each partition.
+    """
+
+    def __init__(self, instances: Collection[int]) -> None:
+        self._instances = instances
+        self._owners: dict[tuple[str, str], list[int]] = {}
+        self.found: list[Move] = []
+
+    def feed(self, event: Event) -> None:
+        """Take the next event."""
+        if isinstance(event, AppAssignment) and event.type == OK and event.instance in self._instances:
+            for partition in event.partitions:
+                owners = self._owners.setdefault((event.key, partition), [])
+                if owners[-1:] != [event.instance]:
+                    self.found.append(Move(partition, event, tuple(owners)))
+                    owners.append(event.instance)

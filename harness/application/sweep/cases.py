@@ -1,0 +1,106 @@
+"""One case of a sweep: its place in the grid, its run, and what that run must show to count."""
+
+from dataclasses import dataclass
+from enum import Enum, IntEnum, StrEnum, auto
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+from fencepost.harness.application.running.plan import Run
+
+#: In a name, it comes before the case that makes the service send the request.
+UNDER = "@"
+
+
+class Row(NamedTuple):
+    """A step of a service, such as `Produce:invoices`, or a group of other cases, such as `partition`.
+
+    has_columns: its cases are among `COLUMNS`.
+    """
+
+    service: str
+    title: str
+    has_columns: bool = False
+
+
+#: What can become of a request or a call: each heading with its two cases.
+COLUMNS = {
+    "retriable": ("retriable-once", "retriable-long"),
+    "applied": ("applied-once", "applied-long"),
+    "abortable": ("abortable-once", "abortable-long"),
+    "final": ("final-once", "final-long"),
+    "reply": ("lost", "late"),
+    "kill": ("kill-before", "kill-after"),
+    "stop": ("stop-before", "stop-after"),
+    "pause": ("pause-before", "pause-after"),
+}
+
+
+class Proof(Enum):
+    """What a run must show, besides its faults and work after them."""
+
+    MOVE = auto()
+    RETURN = auto()
+    NEW_PARTITION = auto()
+    BACKLOG = auto()
+    UNUSUAL_INPUT = auto()
+
+
+class Likelihood(IntEnum):
+    """How often such a case finds a mistake. A sweep runs them in this order."""
+
+    HIGH = auto()
+    MEDIUM = auto()
+    LOW = auto()
+
+
+class Area(StrEnum):
+    """The part of a service's code that a case exercises."""
+
+    WRITE = "a failed write"
+    COMMIT = "a failed commit"
+    READ = "a failed read"
+    RESTART = "a restart"
+    REBALANCE = "a rebalance"
+    CALL = "a failed call"
+    BROKERS = "a fault of the brokers"
+    BAD_RECORD = "a record that cannot be parsed"
+    INPUT = "unusual input"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Case:
+    """One cell of the grid.
+
+    what: the fault, as a part of a sentence.
+    fallback: a run that is aimed less closely, for when the first misses.
+    is_required: the service does its work with this step, so the sweep cannot be VALID if the case is not reached.
+    never: the text with which `--never` leaves it out, if it can.
+    under: the case without which the service does not take this step.
+    """
+
+    row: Row
+    column: str
+    what: str
+    area: Area
+    run: Run
+    likelihood: Likelihood = Likelihood.MEDIUM
+    proofs: tuple[Proof, ...] = ()
+    fallback: Run | None = None
+    is_required: bool = False
+    never: str | None = None
+    under: "Case | None" = None
+
+    @property
+    def cell(self) -> str:
+        """Its place in the grid, such as `billing/Produce:invoices/final-once`."""
+        return "/".join(filter(None, (self.row.service, self.row.title, self.column)))
+
+    @property
+    def name(self) -> str:
+        """The text with which `--case` repeats it."""
+        return self.cell if self.under is None else f"{self.cell}{UNDER}{self.under.cell}"
+
+    def matches(self, pattern: str) -> bool:
+        """Return whether a text of `--case` names it: whole parts of its cell, perhaps with wildcards."""
+        wanted, cell = pattern.rpartition(UNDER)[0] or pattern, f"/{self.cell}/"
+        return pattern in (self.name, self.cell) or fnmatchcase(cell, f"*/{wanted}[/:]*")

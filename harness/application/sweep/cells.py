@@ -1,0 +1,115 @@
+"""Runs one case in a worker, and says what has become of it."""
+
+import time
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import NamedTuple
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.series import OF_SCENARIOS, is_accepted, is_by_chance
+from fencepost.harness.application.results.load import was_only_late
+from fencepost.harness.application.results.verdict import ApplicationResult, without_records
+from fencepost.harness.application.running.campaign import outcome_of
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.sweep.cases import Case
+from fencepost.harness.application.sweep.reach import why_not_reached
+from fencepost.harness.application.sweep.requests import Request, request_from_json, requests_in
+from fencepost.harness.runtime.pool import ending_cleanly
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.search.outcome import SeedOutcome
+
+
+class State(StrEnum):
+    """What has become of a case, the worst first."""
+
+    FAILED = "failed"
+    UNKNOWN = "unknown"
+    NOT_RUN = "not-run"
+    NOT_REACHED = "not-reached"
+    ACCEPTED = "accepted"
+    PASSED = "passed"
+
+    @property
+    def words(self) -> str:
+        """Its name in a sentence."""
+        return self.replace("-", " ")
+
+
+@dataclass(slots=True)
+class Cell:
+    """A case with its outcome, which is None until it has been run."""
+
+    case: Case
+    outcome: SeedOutcome | None = None
+
+    @property
+    def state(self) -> State:
+        if (outcome := self.outcome) is None:
+            return State.NOT_RUN
+        if outcome.verdict != "unknown":
+            return State.PASSED if outcome.verdict == "valid" else State.FAILED
+        if not is_by_chance(outcome.gaps, OF_SCENARIOS):
+            return State.UNKNOWN
+        return State.ACCEPTED if is_accepted(outcome.gaps) else State.NOT_REACHED
+
+    @property
+    def reason(self) -> str | None:
+        """Why it has not passed, if it was run."""
+        if self.outcome is None or not self.outcome.violations:
+            return None if self.outcome is None else self.outcome.reason
+        return "{rule}: {message}".format_map(self.outcome.violations[0])
+
+    @property
+    def run_directory(self) -> str | None:
+        return None if self.outcome is None else self.outcome.run_directory
+
+    @property
+    def requests(self) -> list[Request]:
+        """Those that the application has sent between its fault and the end of its work."""
+        return [] if self.outcome is None else list(map(request_from_json, self.outcome.extra.get("requests", ())))
+
+
+class Task(NamedTuple):
+    """A case for a worker.
+
+    keeps_all: its run is stored even if it passes.
+    """
+
+    plan: Plan
+    case: Case
+    keeps_all: bool
+
+
+def run_case(task: Task) -> SeedOutcome:
+    """Perform and check the run of a case. Raises InputError."""
+    (plan, case, keeps_all), began_s, cpu_s = task, time.monotonic(), time.process_time()
+    with ending_cleanly():
+        result = plan.run(run := case.run, NO_PROGRESS)
+        if was_late := result.verdict == "unknown" and was_only_late(result.run.gaps):
+            result = plan.run(run, NO_PROGRESS)
+        if case.fallback not in (None, run) and _why_missed(case, result):
+            result = plan.run(run := case.fallback or run, NO_PROGRESS)
+        if missed := _why_missed(case, result):
+            result = result.with_gap(missed)
+        if keeps_all or result.verdict != "valid":
+            plan.store(result, f"sweep-{case.cell}")
+    outcome = outcome_of(run, result)
+    outcome.gaps = [missed] if missed else sorted(outcome.gaps, key=lambda gap: gap.kind != GapKind.ACCEPTED)
+    outcome.extra |= {
+        "requests": [one for one in requests_in(result) if one.times and one.is_before_work],
+        "restarts": result.course.restarts,
+        "repeated_for_load": was_late,
+    }
+    if not plan.deployment.keeps_records:  # the journal is in the store too
+        outcome.violations, outcome.details = list(map(without_records, outcome.violations)), []
+    outcome.run_directory, outcome.unstored = result.data["run_directory"], result.data["unstored"]
+    outcome.wall_seconds, outcome.cpu_seconds = time.monotonic() - began_s, time.process_time() - cpu_s
+    return outcome
+
+
+def _why_missed(case: Case, result: ApplicationResult) -> Gap | None:
+    """A violation or any other gap counts, whether or not the fault has hit."""
+    if result.verdict == "invalid" or any(gap.kind.reported != GapKind.FAULT_MISSED for gap in result.run.gaps):
+        return None
+    why = why_not_reached(case, result)
+    return None if why is None else Gap(GapKind.NOT_TRIGGERED, why)

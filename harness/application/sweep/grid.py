@@ -1,0 +1,107 @@
+"""The result of a sweep: its cells by row, its failures by cause, and its verdict."""
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.series import OF_SCENARIOS, Series
+from fencepost.harness.application.sweep.cases import Area, Row
+from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.histories.plurals import count
+
+#: At most this share of the cases may be accepted or not reached.
+_MOST_SET_ASIDE = 1 / 3
+
+
+class Cause(NamedTuple):
+    """What failures have in common that one mistake probably explains.
+
+    area: None for a known bug of a client, whose id says all.
+    """
+
+    service: str
+    rule: str
+    area: Area | None
+    client_bug: str | None = None
+
+    def __str__(self) -> str:
+        return f"{self.rule} after {self.area}" if self.area else f"{self.rule} by the known bug {self.client_bug}"
+
+
+@dataclass(slots=True)
+class Grid:
+    """The cells of a sweep.
+
+    stopped: why it ended early, or None.
+    resumed: how many cases an earlier command has run.
+    limits: what it leaves out, a phrase each.
+    """
+
+    cells: list[Cell] = field(default_factory=list)
+    stopped: str | None = None
+    can_resume: bool = False
+    resumed: int = 0
+    elapsed_s: float = 0.0
+    limits: list[str] = field(default_factory=list)
+
+    @property
+    def outcomes(self) -> list[SeedOutcome]:
+        return [cell.outcome for cell in self.cells if cell.outcome is not None]
+
+    def having(self, state: State) -> list[Cell]:
+        """Return the cells in a state, the likeliest first."""
+        return sorted((cell for cell in self.cells if cell.state is state), key=lambda cell: cell.case.likelihood)
+
+    def totals_words(self) -> str:
+        """Return "2 failed, 1 not reached, 140 passed"."""
+        totals = Counter(cell.state for cell in self.cells)
+        return ", ".join(f"{totals[state]} {state.words}" for state in State if totals[state])
+
+    def rows(self) -> dict[Row, list[Cell]]:
+        """Return the cells of each row. Of each service, the requests come first."""
+        services, rows = [cell.case.row.service for cell in self.cells], dict[Row, list[Cell]]()
+        for cell in self.cells:
+            rows.setdefault(cell.case.row, []).append(cell)
+        return {
+            row: rows[row] for row in sorted(rows, key=lambda row: (services.index(row.service), not row.has_columns))
+        }
+
+    def causes(self) -> dict[Cause, list[Cell]]:
+        """Return the failures by their cause, the likeliest first."""
+        failed, causes = self.having(State.FAILED), dict[Cause, list[Cell]]()
+        direct = set(map(_cause_of, failed))
+        for cell in failed:
+            assert cell.outcome is not None
+            cause = _cause_of(cell)
+            # An error that ends the process, or a fault of the brokers, often only leads to a mistake that is known.
+            if cell.outcome.extra["restarts"] and cause.area not in (Area.BAD_RECORD, Area.INPUT):
+                areas = [Area.RESTART]
+            else:
+                areas = [Area.WRITE, Area.COMMIT, Area.READ] if cause.area is Area.BROKERS else []
+            known = (cause._replace(area=area) for area in areas)
+            causes.setdefault(next((one for one in known if one in direct), cause), []).append(cell)
+        return {cause: sorted(cells, key=lambda cell: cell.case.area != cause.area) for cause, cells in causes.items()}
+
+    def conclusion(self) -> Conclusion:
+        """Return the verdict. A case that was not reached is no evidence."""
+        series, whole = Series(OF_SCENARIOS, share=_MOST_SET_ASIDE), Claim(ClaimKind.COMPLETE_RUN)
+        for cell in self.cells:
+            if (outcome := cell.outcome) is not None:
+                series.add(outcome.verdict, outcome.gaps, outcome.claims, cell.case.name)
+        if self.stopped is not None:
+            whole.leave_open(Gap(GapKind.UNFINISHED, f"{self.stopped} after {count(len(self.outcomes), 'case')}"))
+        for cell in [one for one in self.having(State.NOT_REACHED) if one.case.is_required][:1]:
+            whole.leave_open(Gap(GapKind.FAULT_MISSED, f"{cell.case.name} was not reached: {cell.reason}"))
+        return series.conclude([whole])
+
+
+def _cause_of(cell: Cell) -> Cause:
+    """A known bug is the cause only if it explains all violations."""
+    assert cell.outcome is not None
+    violation = min(cell.outcome.violations, key=lambda one: bool(one.get("client_bug")))
+    bug = violation.get("client_bug")
+    return Cause(cell.case.row.service, violation["rule"], None if bug else cell.case.area, bug)

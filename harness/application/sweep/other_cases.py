@@ -1,0 +1,109 @@
+"""The cases that are not about one request: a restart, partitions that move, unusual input, and failing brokers."""
+
+from collections.abc import Collection, Iterator
+from itertools import product
+
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedule
+from fencepost.harness.application.deployment.unusual import Unusual
+from fencepost.harness.application.running.campaign import applicable
+from fencepost.harness.application.sweep import scripts
+from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Proof, Row
+from fencepost.harness.application.sweep.target import BEYOND_US, Target
+
+Never = Collection[tuple[Unusual, str]]
+#: The longest default of the time after which a client renews its metadata, which is sarama's.
+_METADATA_AGE_US = 600_000_000
+_RECORDS = {
+    Unusual.UNPARSABLE: ("a value that cannot be parsed", Area.BAD_RECORD),
+    Unusual.TOMBSTONE: ("a record without a value", Area.BAD_RECORD),
+    Unusual.REPEATED: ("one record twice", Area.INPUT),
+    Unusual.ABORTED: ("a record of an aborted transaction", Area.INPUT),
+}
+
+
+def restart(target: Target) -> Case | None:
+    """Return the case in which an idle instance is replaced. It then repeats the requests of its start."""
+    if not (target.deployment.feeds and target.keeps_position):
+        return None
+    host = target.hosts()[0]
+    run = target.run_at_work([target.stop([host]) | {"target": f"node {host}"}])
+    return Case(row=Row(target.name, "instance"), column="restart", what="it is restarted", area=Area.RESTART, run=run)
+
+
+def moves(target: Target) -> Iterator[Case]:
+    """Yield the cases in which another instance takes partitions, and perhaps gives them back."""
+    if not target.times_of("assigned"):
+        return
+    spare, has_feed = target.hosts(2)[-1], bool(target.deployment.feeds)
+    for is_returned, has_backlog in product((False, True), (False, True) if has_feed else (True,)):
+        leaving = [target.stop([spare]) | {"target": f"node {spare}"}] if is_returned else []
+        steps = scripts.moving(has_backlog, leaving) if has_feed else scripts.moving_without_feed(leaving)
+        verb, how = ("returned", "taken away and given back") if is_returned else ("taken", "taken away")
+        yield Case(
+            row=Row(target.name, "partition"),
+            column=f"{verb}-{'backlog' if has_backlog else 'idle'}",
+            what=f"a partition is {how} {'with a backlog' if has_backlog else 'while it is idle'}",
+            area=Area.REBALANCE,
+            run=target.run(steps, instances=2),
+            likelihood=Likelihood.HIGH,
+            proofs=(Proof.RETURN if is_returned else Proof.MOVE, *([Proof.BACKLOG] if has_backlog else [])),
+        )
+
+
+def unusual_input(target: Target, never: Never) -> Iterator[Case]:
+    """Yield the cases of each fed topic that the service reads."""
+    for topic in [one for one in target.deployment.fed if target.times_of(f"fetched:{one}")]:
+        row = Row(target.name, f"input:{topic}")
+        yield from (_unusual_record(target, row, kind, topic) for kind in _RECORDS if (kind, topic) not in never)
+        # A new partition moves keys, which changes the right result of a service that keeps state.
+        if (Unusual.NEW_PARTITION, topic) not in never and not target.plan.needs_baseline:
+            yield from (_new_partition(target, row, topic, has_backlog) for has_backlog in (False, True))
+
+
+def _unusual_record(target: Target, row: Row, kind: Unusual, topic: str) -> Case:
+    run, (what, area) = target.run(scripts.around()), _RECORDS[kind]
+    assert run.script is not None
+    # Only an aborted record leaves the right output as it is.
+    baseline = run.baseline if kind is Unusual.ABORTED else None
+    run = run._replace(script=run.script._replace(unusual=kind, topic=topic), baseline=baseline)
+    return Case(
+        row=row,
+        column=kind,
+        what=f"{topic} has {what}",
+        area=area,
+        run=run,
+        likelihood=Likelihood.HIGH,
+        proofs=(Proof.UNUSUAL_INPUT,),
+        never=f"{kind}:{topic}",
+    )
+
+
+def _new_partition(target: Target, row: Row, topic: str, has_backlog: bool) -> Case:
+    fault = {"kind": "add-partition", "topic": topic, "duration_us": _METADATA_AGE_US + BEYOND_US}
+    return Case(
+        row=row,
+        column=f"{Unusual.NEW_PARTITION}-{'backlog' if has_backlog else 'idle'}",
+        what=f"{topic} gets a new partition{', which has records at once' if has_backlog else ''}",
+        area=Area.INPUT,
+        run=target.run(scripts.growing(has_backlog, [fault])),
+        proofs=(Proof.NEW_PARTITION,),
+        never=f"{Unusual.NEW_PARTITION}:{topic}",
+    )
+
+
+def of_brokers(target: Target) -> Iterator[Case]:
+    """Yield the scenarios in which brokers fail. The other scenarios are among the cases of the requests."""
+    wanted = [Schedule(name, [name], is_optional=True) for name, one in SCENARIOS.items() if one.hits_brokers]
+    for schedule in applicable(target.plan, target.reference, wanted)[0]:
+        if schedule.aim.service != target.name:
+            continue
+        scenario, group = SCENARIOS[schedule.name], schedule.aim.group
+        faults = target.reference.run_of(target.plan, schedule, target.seed, turn=1).faults
+        needs_backlog = scenario.deletes_input and target.deployment.feeds
+        yield Case(
+            row=Row(target.name, f"brokers:{group}" if group else "brokers"),
+            column=schedule.name,
+            what=f"the scenario {schedule.name} happens",
+            area=Area.BROKERS,
+            run=target.run(scripts.behind(faults)) if needs_backlog else target.run_at_work(faults),
+        )

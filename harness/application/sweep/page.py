@@ -1,0 +1,44 @@
+"""The grid of a sweep as a page in the store. Its cells open the reports of their runs."""
+
+import os
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+from fencepost.harness.application.sweep.cases import COLUMNS
+from fencepost.harness.application.sweep.cells import Cell
+from fencepost.harness.application.sweep.grid import Grid
+from fencepost.harness.report.page import page
+from fencepost.harness.runtime.output_files import OutputKind, output_file
+from fencepost.harness.terminal.output import report_file
+
+_TITLE = "Fencepost sweep"
+_PAGE = OutputKind("the page of a sweep", rb"(?s)<!DOCTYPE html>.*?<title>" + _TITLE.encode() + rb"</title>")
+
+
+def write_page(grid: Grid, path: Path) -> None:
+    """Write the page. Raises InputError if another file has its name, and StoreError if it cannot be written."""
+
+    def data_of(cell: Cell) -> dict[str, Any]:
+        case, report = cell.case, report_file(cell.run_directory)
+        link = report and quote(os.path.relpath(report, path.parent))
+        return {
+            "name": case.name,
+            "column": case.column,
+            "what": case.what,
+            "state": cell.state,
+            "reason": cell.reason,
+            "report": link,
+        }
+
+    conclusion = grid.conclusion()
+    data = {
+        "verdict": conclusion.verdict,
+        "totals": grid.totals_words(),
+        "notes": [*(gap.message for gap in conclusion.gaps), *(f"Not checked: {one}" for one in grid.limits)],
+        "columns": COLUMNS,
+        "rows": [row._asdict() | {"cells": list(map(data_of, cells))} for row, cells in grid.rows().items()],
+        "causes": [{"title": str(cause), "cells": list(map(data_of, cells))} for cause, cells in grid.causes().items()],
+    }
+    with output_file(path, _PAGE) as file:
+        file.write(page(_TITLE, data, "store.html", ("words.js", "sweep.js")))

@@ -1,0 +1,98 @@
+"""Derives the cases of a sweep from what the application has done.
+
+The first round has what a run without faults shows at work. The second has the requests that the application sends
+only at its start or under a fault, each together with a case of the first round that has provoked it.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.script import Script
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.series import Reference
+from fencepost.harness.application.sweep import other_cases, request_cases, scripts
+from fencepost.harness.application.sweep.cases import Case
+from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.application.sweep.other_cases import Never
+from fencepost.harness.application.sweep.requests import Request, requests_in
+from fencepost.harness.application.sweep.target import Target
+
+
+def watching_script(deployment: Deployment) -> Script | None:
+    """Return the script of the run without faults."""
+    if not deployment.feeds:
+        return None
+    return Script(scripts.fitted(scripts.around(), deployment), deployment.services[0].name)
+
+
+class Planner:
+    """Knows the run without faults.
+
+    requests: those of that run.
+    restarts: the case of each service that provokes the requests of its start.
+    """
+
+    def __init__(self, plan: Plan, reference: Reference, watched: ApplicationResult, seed: int, never: Never) -> None:
+        self._plan, self._never = plan, never
+        self.requests = requests_in(watched)
+        active = [one for one in plan.deployment.services if any(each.service == one.name for each in self.requests)]
+        self._targets = {one.name: Target(one, plan, reference, watched, seed) for one in active}
+        self.restarts = [case for target in self._targets.values() if (case := other_cases.restart(target))]
+
+    def first_round(self) -> Iterator[Case]:
+        """Yield its cases in the order of the grid."""
+        for name, target in self._targets.items():
+            for request in self.requests:
+                if request.service == name and self._is_at_work(request):
+                    yield from request_cases.at_work(target, request)
+            yield from (case for case in self.restarts if case.row.service == name)
+            yield from other_cases.moves(target)
+            yield from other_cases.unusual_input(target, self._never)
+            yield from other_cases.of_brokers(target)
+
+    def second_round(self, cells: Sequence[Cell]) -> Iterator[Case]:
+        """Yield its cases.
+
+        cells: those of the first round. A case that has not passed is no cause, because all under it would fail.
+        """
+        known = {one.key for one in self.requests if self._is_at_work(one)}
+        causes = [one for one in cells if one.state is State.PASSED and self._takes_faults(one.case)]
+        yield from self._provoked([one for one in causes if one.case in self.restarts], known)
+        for request in self.requests:
+            if request.key not in known and self._plan.deployment.feeds:
+                known.add(request.key)
+                yield from request_cases.at_start(self._targets[request.service], request)
+        yield from self._provoked(
+            sorted(causes, key=lambda one: (one.case.row.has_columns, one.case.likelihood)), known
+        )
+
+    def limits(self) -> list[str]:
+        """Return what the sweep leaves out, a phrase each."""
+        deployment, limits = self._plan.deployment, []
+        if not deployment.feeds and any(target.times_of("fetched") for target in self._targets.values()):
+            limits.append("unusual input, new partitions and idle rebalances (they need a --feed)")
+        elif deployment.feeds and self._plan.needs_baseline:
+            limits.append("new partitions, and the output after a bad or repeated record (they have no baseline)")
+        if not all(target.keeps_position for target in self._targets.values()):
+            limits.append("kills and stops of a program that commits no offsets (they need a --pipeline)")
+        if self._never:
+            limits.append(f"{', '.join(f'{kind}:{topic}' for kind, topic in sorted(self._never))} (--never)")
+        idle = [one.name for one in deployment.services if one.name not in self._targets]
+        return limits + [f"service {name} (it sent no request)" for name in idle]
+
+    def _provoked(self, causes: Sequence[Cell], known: set[tuple[str, str]]) -> Iterator[Case]:
+        for cause in causes:
+            for request in cause.requests:
+                if request.service == cause.case.row.service and request.key not in known:
+                    known.add(request.key)
+                    yield from request_cases.under(self._targets[request.service], request, cause.case)
+
+    def _takes_faults(self, case: Case) -> bool:
+        return case.run.baseline is not None or not self._plan.needs_baseline
+
+    def _is_at_work(self, request: Request) -> bool:
+        """Whether the service sends it while it has input, without being provoked."""
+        if request.title in request_cases.WORK:
+            return request.times > 0
+        return request.times > 1 if self._plan.deployment.feeds else request.is_before_work

@@ -1,0 +1,79 @@
+"""Decides whether a run has tested its case: the fault must have hit the service while it had work."""
+
+from collections.abc import Sequence
+
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
+from fencepost.harness.application.results.moves import Move, Moves
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.sweep.cases import Case, Proof
+from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppFetch, AppProduce, AppRequest, Injected
+
+#: A consumer may finish its work when it learns of a rebalance. So a backlog counts if it was there this long before.
+_HANDOVER_US = 1_000_000
+
+
+def work_in(result: ApplicationResult) -> list[AppRequest]:
+    """Return the application's reads, writes and commits until it was stopped."""
+    course = result.course
+    return [
+        event
+        for event in result.events[course.first_event : course.last_event]
+        if isinstance(event, AppFetch | AppProduce | AppCommit)
+        and event.client_id != OWN_CLIENT_ID
+        and event.time_us <= (course.ended_us or 0)
+    ]
+
+
+def why_not_reached(case: Case, result: ApplicationResult) -> str | None:
+    """Return why the run says nothing about its case, or None."""
+    course, events = result.course, result.events
+    own = course.deployment.numbers_of(case.row.service)
+    if result.data["application"]["missed_scenarios"]:
+        return "the scenario did not happen"
+    assert case.run.script is not None
+    planned = len(case.run.faults) + sum(len(step.faults) for step in case.run.script.steps)
+    if len(injected_faults(events)) < max(planned, len(result.run.spec.faults or ())):
+        return "the service did not take that step"
+    if Proof.UNUSUAL_INPUT in case.proofs and course.unusual is None:
+        return "the feed is too short to put two records into one partition at once"
+    hits_us = [event.time_us for event in events if isinstance(event, Injected) and event.error is None]
+    # A scenario begins at the service's work. Its later faults may outlast that.
+    hit_us = (min if course.scenarios and case.under is None else max)(hits_us, default=course.disturbed_us or 0)
+    work = [event for event in work_in(result) if event.instance in own]
+    later = [event for event in work if event.time_us >= hit_us]
+    if not later:
+        return "the service had no work left by then"
+    if Proof.NEW_PARTITION in case.proofs:
+        old = {event.key for event in events if event.time_us < hit_us}
+        if all(event.key in old for event in later if isinstance(event, AppFetch)):
+            return "no key of the feed belongs to the new partition"
+    return _why_not_moved(case, events, own)
+
+
+def _why_not_moved(case: Case, events: Sequence[Event], own: Sequence[int]) -> str | None:
+    if Proof.MOVE not in case.proofs and Proof.RETURN not in case.proofs:
+        return None
+    moves = Moves(own)
+    for event in events:
+        moves.feed(event)
+    if Proof.RETURN in case.proofs:
+        found = [move for move in moves.found if move.is_return and move.earlier[-1] == own[-1]]
+    else:
+        found = [move for move in moves.found if move.earlier and move.assignment.instance == own[-1]]
+    if not found:
+        return "no partition changed its owner; the topic needs several, and the work must last"
+    if Proof.BACKLOG in case.proofs and not any(_had_backlog(move, events) for move in found):
+        return "the service had no backlog when the partition moved"
+    return None
+
+
+def _had_backlog(move: Move, events: Sequence[Event]) -> bool:
+    end = committed = 0
+    for event in events[: move.assignment.index]:
+        is_early = event.time_us <= move.assignment.time_us - _HANDOVER_US
+        if isinstance(event, AppProduce) and event.type == OK and event.key == move.partition:
+            end = max(end, (event.base_offset or 0) + event.count_)
+        elif isinstance(event, AppCommit) and event.type == OK and event.key == move.assignment.key and is_early:
+            committed = event.offsets.get(move.partition, committed)
+    return end > committed

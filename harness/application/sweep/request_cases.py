@@ -1,0 +1,109 @@
+"""The cases of one request: each class of error that is declared for it, its response, and its sender."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from fencepost.harness.application.deployment.script import Action
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.sweep import scripts
+from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.requests import Request
+from fencepost.harness.application.sweep.target import BEYOND_US, Blow, Fault, Target
+from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass
+from fencepost.histories.durations import rough_duration
+from fencepost.nemesis.core.events import ANSWERED, APPLICATION, SENDING
+
+#: The requests that carry a service's work. The others find brokers, groups and positions.
+WORK = {
+    "Fetch": Area.READ,
+    **dict.fromkeys(("Produce", "AddPartitionsToTxn"), Area.WRITE),
+    **dict.fromkeys(("OffsetCommit", "AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn"), Area.COMMIT),
+}
+#: The longest default of delivery.timeout.ms, which is librdkafka's. No request shows that setting.
+_DELIVERY_US = 300_000_000
+#: A fault hits one of so many occurrences, if the step has many more.
+_OCCURRENCES = 4
+
+
+def at_work(target: Target, request: Request) -> Iterator[Case]:
+    """Yield the cases of a request that the service keeps sending."""
+    is_work = request.title in WORK and (
+        request.title != "Fetch" or bool(target.times_of(f"fetched:{request.subject}"))
+    )
+    is_frequent = is_work and request.title != "Fetch" and request.times >= 3 * _OCCURRENCES
+    # By default it is the second, which is in the middle of a batch of input.
+    occurrence = 1 + target.seed % _OCCURRENCES if is_frequent else 1
+    for blow in _blows(target, request, target.hosts()):
+        instances = blow.instances if is_work else 1
+        run, fallback = (
+            target.run_at_work([_aimed(blow, target.hosts(instances), number)], instances) for number in (occurrence, 1)
+        )
+        case = replace(_case(request, blow, run), fallback=fallback)
+        yield replace(case, likelihood=blow.likelihood, is_required=True) if is_work else case
+
+
+def at_start(target: Target, request: Request) -> Iterator[Case]:
+    """Yield the cases of a request that the service sends only when it first starts."""
+    for blow in _blows(target, request, target.hosts()):
+        yield _case(request, blow, target.run(scripts.around(), [_aimed(blow, target.hosts())]))
+
+
+def under(target: Target, request: Request, cause: Case) -> Iterator[Case]:
+    """Yield the cases of a request that the service has sent because of another case."""
+    hosts = target.hosts(cause.run.instances)
+    for blow in _blows(target, request, hosts):
+        case = _case(request, blow, _with_fault(cause.run, _aimed(blow, hosts)))
+        yield replace(case, what=f"{cause.what}, and then {blow.what}", under=cause)
+
+
+def _with_fault(run: Run, fault: Fault) -> Run:
+    assert run.script is not None
+    steps = list(run.script.steps)
+    for place, step in enumerate(steps):
+        if step.action in (Action.INJECT, Action.JOIN):
+            steps[place] = step._replace(faults=[*step.faults, fault])
+            return run._replace(script=run.script._replace(steps=steps))
+    return run._replace(faults=[*run.faults, fault])
+
+
+def _case(request: Request, blow: Blow, run: Run) -> Case:
+    row = Row(request.service, request.name, has_columns=True)
+    return Case(row=row, column=blow.column, what=blow.what, area=blow.area, run=run, likelihood=Likelihood.LOW)
+
+
+def _aimed(blow: Blow, hosts: Sequence[int], occurrence: int = 1) -> Fault:
+    return blow.fault | {"at_point": {"point": blow.point, "peers": list(hosts), "count": occurrence}}
+
+
+def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[Blow]:
+    before, answered = f"{SENDING}:{request.name}", f"{ANSWERED}:{request.name}"
+    # Most responses to Fetch are empty.
+    fetched = f"fetched:{request.subject}"
+    after = APPLICATION + fetched if request.title == "Fetch" and target.times_of(fetched) else answered
+    area, long_us = WORK.get(request.title, Area.READ), target.long_us
+    for heading, error in _one_of_each_class(request.errors, target.seed).items():
+        fault = error.fault() | {"peers": list(hosts)} | ({"subject": request.subject} if request.subject else {})
+        what = f"{request.name} {'takes effect and ' if error.is_applied else ''}gets {error.error}"
+        is_retried = error.error_class is ErrorClass.RETRIABLE
+        once, likelihood = (
+            fault | {"times": 1, "duration_us": long_us},
+            Likelihood.LOW if is_retried else Likelihood.HIGH,
+        )
+        yield Blow(f"{heading}-once", f"{what} once", area, once, before, likelihood)
+        time_us = max(long_us, _DELIVERY_US + BEYOND_US) if is_retried and request.title == "Produce" else long_us
+        lasting = fault | {"duration_us": time_us}
+        yield Blow(f"{heading}-long", f"{what} for {rough_duration(time_us)}", area, lasting, before)
+    if request.is_answered:
+        reset = {"kind": "reset", "target": "here", "others": "clients"}
+        yield Blow("lost", f"the response to {request.name} is lost", area, reset, after, Likelihood.HIGH)
+        held = {"kind": "hold-message", "duration_us": long_us}
+        yield Blow("late", f"the response to {request.name} is {rough_duration(long_us)} late", area, held, answered)
+    blows = target.interruptions(request.name, (before, after), hosts)
+    yield from (blow for blow in blows if request.is_answered or blow.point == before)
+
+
+def _one_of_each_class(errors: Sequence[ErrorCase], seed: int) -> dict[str, ErrorCase]:
+    classes: dict[str, list[ErrorCase]] = {}
+    for error in errors:
+        classes.setdefault("applied" if error.is_applied else error.error_class, []).append(error)
+    return {heading: listed[(seed - 1) % len(listed)] for heading, listed in classes.items()}

@@ -1,0 +1,65 @@
+"""Lists the requests that each service has sent in a run, by kind, topic and group."""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.sweep.reach import work_in
+from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass, possible_cases
+from fencepost.harness.wire.gateway import LOGIN_REQUESTS
+
+
+class Request(NamedTuple):
+    """The requests of one kind and subject that a service has sent.
+
+    times: how many there were since the run was first disturbed; all if it has no such moment.
+    is_before_work: the application has read or written since the first of them.
+    is_answered: a response has reached the service.
+    errors: those that Kafka can give them.
+    """
+
+    service: str
+    title: str
+    subject: str
+    times: int
+    is_before_work: bool
+    is_answered: bool
+    errors: Sequence[ErrorCase]
+
+    @property
+    def name(self) -> str:
+        """Such as `Produce:invoices`."""
+        return f"{self.title}:{self.subject}" if self.subject else self.title
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """What is the same in each run."""
+        return self.service, self.name
+
+
+def requests_in(result: ApplicationResult) -> list[Request]:
+    """Return the requests in the order of their API keys, without those that only open a connection."""
+    course, found = result.course, dict[tuple[str, str], Request]()
+    worked_us = max((event.time_us for event in work_in(result)), default=0)
+    for sender, tally in sorted(course.requests.items(), key=lambda item: (item[1].last.api.key, item[0].subject)):
+        if tally.last.api.name in LOGIN_REQUESTS or (sender.request == "Fetch" and not sender.subject):
+            continue
+        early = course.early_requests.get(sender)
+        request = Request(
+            service=course.deployment.instances[sender.instance].name,
+            title=sender.request,
+            subject=sender.subject,
+            times=tally.times - (early.times if early else 0),
+            is_before_work=tally.first_us <= worked_us,
+            is_answered=tally.response is not None,
+            errors=possible_cases(tally.last, result.run.spec.mode),
+        )
+        found[request.key] = max(found.get(request.key, request), request, key=lambda one: one.times)
+    return list(found.values())
+
+
+def request_from_json(data: Sequence[Any]) -> Request:
+    """Return a request that JSON has turned into lists."""
+    request = Request(*data)
+    errors = [ErrorCase(title, error, ErrorClass(name), applied) for title, error, name, applied in request.errors]
+    return request._replace(errors=errors)

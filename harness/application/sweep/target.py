@@ -1,0 +1,137 @@
+"""One service as a sweep sees it after the run without faults, and the runs and faults that are aimed at it."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from fencepost.checkers.kafka.application.facts import Facts
+from fencepost.harness.application.deployment.description import Deployment, Service
+from fencepost.harness.application.deployment.script import Restart, Script, Step
+from fencepost.harness.application.results.profile import Profile
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.series import Reference
+from fencepost.harness.application.sweep import scripts
+from fencepost.harness.application.sweep.cases import Area, Likelihood
+from fencepost.histories.durations import rough_duration
+from fencepost.histories.event import INVOKE
+from fencepost.histories.vocabulary import AppInitProducer, AppJoin
+from fencepost.nemesis.core.events import APPLICATION, EXITED
+
+Fault = dict[str, Any]
+#: The longest default of the timeouts that clients do not send, such as default.api.timeout.ms.
+_API_TIMEOUT_US = 60_000_000
+#: The default of group.consumer.session.timeout.ms.
+_SESSION_US = 45_000_000
+#: The maximum of transaction.timeout.ms. Some clients send a timeout that stands for "never".
+_MOST_TIMEOUT_US = 900_000_000
+BEYOND_US = 5_000_000
+
+
+class Blow(NamedTuple):
+    """What one column does to a step of a service.
+
+    fault: without its trigger.
+    point: the one at which it begins.
+    instances: the fewest that it needs.
+    """
+
+    column: str
+    what: str
+    area: Area
+    fault: Fault
+    point: str
+    likelihood: Likelihood = Likelihood.MEDIUM
+    instances: int = 1
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """A service, and what is known about it.
+
+    watched: the run without faults.
+    seed: chooses among the errors of a class, and among the occurrences of a step.
+    """
+
+    service: Service
+    plan: Plan
+    reference: Reference
+    watched: ApplicationResult
+    seed: int
+
+    @property
+    def name(self) -> str:
+        return self.service.name
+
+    @property
+    def deployment(self) -> Deployment:
+        return self.plan.deployment
+
+    @property
+    def profile(self) -> Profile:
+        assert self.reference.profile is not None
+        return self.reference.profile
+
+    def times_of(self, step: str) -> int:
+        """Return how often it has reached a point, such as `fetched:orders`, in the run without faults."""
+        return self.profile.times_of(APPLICATION + step, self.deployment.numbers_of(self.name))
+
+    @property
+    def keeps_position(self) -> bool:
+        """Otherwise it begins again after a kill, and nothing says what it may then write."""
+        return bool(self.deployment.expected.pipelines or self.times_of("committed"))
+
+    @property
+    def long_us(self) -> int:
+        """A time after which its clients have given up on a request."""
+        return max([_API_TIMEOUT_US, *(one for one in self.profile.timeouts_us if one <= _MOST_TIMEOUT_US)]) + BEYOND_US
+
+    @property
+    def expiry_us(self) -> int:
+        """A time after which its sessions and transactions have expired."""
+        own, found_us = self.deployment.numbers_of(self.name), []
+        for event in self.watched.events:
+            if isinstance(event, AppJoin | AppInitProducer) and event.type == INVOKE and event.instance in own:
+                timeout_ms = event.session_timeout_ms if isinstance(event, AppJoin) else event.timeout_ms
+                found_us.append(1000 * timeout_ms if timeout_ms else _SESSION_US)
+        return min(_MOST_TIMEOUT_US, max(found_us, default=_SESSION_US)) + BEYOND_US
+
+    def hosts(self, instances: int = 1) -> list[int]:
+        """Return the nodes of its instances in a run that has at least so many."""
+        first = Facts.of(self.watched.run.header).hosts[0]
+        return [first + one for one in self.deployment.with_instances(instances, self.name).numbers_of(self.name)]
+
+    def run(self, steps: Sequence[Step], faults: Sequence[Any] = (), instances: int = 1) -> Run:
+        """Return a run with these steps.
+
+        faults: those that are there from its start.
+        """
+        restart = Restart.ALWAYS if self.watched.course.was_stopped else Restart.ON_FAILURE
+        script = Script(scripts.fitted(steps, self.deployment), self.name, restart)
+        return self.reference.run("sweep", self.seed, faults)._replace(
+            script=script, instances=instances, is_quiet=True
+        )
+
+    def run_at_work(self, faults: Sequence[Any], instances: int = 1) -> Run:
+        """Return a run in which these faults wait for the service to be at work."""
+        if self.deployment.feeds:
+            return self.run(scripts.around(faults), instances=instances)
+        return self.run([], faults, instances)
+
+    def stop(self, hosts: Sequence[int]) -> Fault:
+        """Return a SIGTERM for one of these hosts, without its time and target."""
+        exited = {"point": EXITED, "peers": list(hosts), "delay": "200ms"}
+        return {"kind": "shutdown", "duration_us": self.service.command.grace_us, "until": exited}
+
+    def interruptions(self, step: str, points: tuple[str, str], hosts: Sequence[int]) -> Iterator[Blow]:
+        """Yield a kill, a stop and a pause, before and after a step. In a group, another instance takes over."""
+        pause_us, instances = self.expiry_us, 2 if self.times_of("assigned") else 1
+        for side, point in zip(("before", "after"), points, strict=True):
+            if self.keeps_position:
+                kill = {"kind": "kill", "target": "peer", "duration": "200ms"}
+                yield Blow(f"kill-{side}", f"it is killed {side} {step}", Area.RESTART, kill, point, Likelihood.HIGH)
+                stop = self.stop(hosts) | {"target": "peer"}
+                yield Blow(f"stop-{side}", f"it gets SIGTERM {side} {step}", Area.RESTART, stop, point)
+            pause = {"kind": "pause", "target": "peer", "duration_us": pause_us}
+            what = f"it is paused for {rough_duration(pause_us)} {side} {step}"
+            yield Blow(f"pause-{side}", what, Area.REBALANCE, pause, point, instances=instances)

@@ -1,0 +1,198 @@
+"""`fencepost exec --sweep`: the run without faults, the sweep, and its output."""
+
+import math
+import shlex
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.harness.application.deployment.unusual import read_never
+from fencepost.harness.application.processes.output_tail import without_secrets
+from fencepost.harness.application.results import summary
+from fencepost.harness.application.running.campaign import ApplicationSubject
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.series import ScheduleRunner
+from fencepost.harness.application.sweep import words
+from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.application.sweep.grid import Cause, Grid
+from fencepost.harness.application.sweep.page import write_page
+from fencepost.harness.application.sweep.planner import Planner, watching_script
+from fencepost.harness.application.sweep.search import Sweep, SweepOptions
+from fencepost.harness.cli.commands import application_campaign, application_output
+from fencepost.harness.cli.options import refuse, remark, typed_command
+from fencepost.harness.terminal import guarantees, junit, output
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.progress import Progress
+from fencepost.harness.terminal.screen import Screen
+from fencepost.harness.terminal.violations import add_details
+from fencepost.histories.durations import clock
+from fencepost.histories.errors import EXIT_CODES, FencepostError
+from fencepost.histories.plurals import count
+
+#: The rows of the grid that fit on a screen: alone, beside one cause, and beside several.
+_ROWS = (13, 8, 5)
+#: The options that the command for one case leaves out.
+_OF_WHOLE_SWEEP = ("--sweep", "--case", "--jobs", "--time-limit", "--until-failure", "--resume", "--junit", "--json")
+
+
+def run_and_print(plan: Plan, options: dict[str, Any]) -> int:
+    """Run the sweep, print its verdict, write its page and --junit, and return the exit code. Raises InputError."""
+    refuse(["schedule", "runs", "first", "faults", "dask", "budget"], "a sweep chooses its own runs; leave it out")
+    never, seed = read_never(options["never"], plan.deployment.fed), options["seed"]
+    options = {**options, "jobs": application_campaign.wanted_jobs(plan, options)}
+    application_campaign.check_options(plan, [], options)
+    series = ScheduleRunner(plan, seed, lambda: junit.remove_junit(options["junit"]), is_quiet=True)
+    files = application_campaign.changed_at()
+    watched = series.run_without_faults(watching_script(plan.deployment))
+    assert watched.result is not None
+    if not application_campaign.can_go_on(watched.result, series, []):
+        return application_output.conclude([application_campaign.never_valid(plan, watched)], False, plan.name, options)
+    how = SweepOptions(
+        identity=f"{ApplicationSubject(plan, series.reference).identity()} {seed}",
+        jobs=application_campaign.possible_jobs(plan, options, files),
+        patterns=options["cases"],
+        time_limit_s=(options["time_limit"] or math.inf) / 1_000_000,
+        until_failure=options["until_failure"],
+        resume=options["resume"],
+        keeps_all=options["keep"] == "all",
+    )
+    with Progress() as watch:
+        grid = Sweep(plan, Planner(plan, series.reference, watched.result, seed, never), how, watch).run()
+    if how.resume and not grid.resumed:
+        remark("--resume: the store had no unfinished sweep with these options, so it began anew")
+    # The repetition of one case leaves the page of the whole sweep alone.
+    page = _stored_page(grid, plan.deployment.store / ("sweep-cases.html" if how.patterns else "sweep.html"))
+    conclusion = grid.conclusion()
+    if options["as_json"]:
+        output.print_json(_data(grid, conclusion, page))
+    else:
+        _print(grid, conclusion, page, options["verbose"])
+    output.warn_unstored(outcome.unstored for outcome in grid.outcomes)
+    junit.write_junit(options["junit"], plan.name, lambda: _junit_cases(grid, conclusion))
+    return EXIT_CODES[conclusion.verdict]
+
+
+def _stored_page(grid: Grid, path: Path) -> Path | None:
+    try:
+        write_page(grid, path)
+    except FencepostError as error:
+        output.warn_unstored([str(error)])
+        return None
+    return path
+
+
+def _repeat_line(cell: Cell) -> str:
+    """Return the user's command, for this case only."""
+    params = click.get_current_context().command.params
+    with_value = {name for one in params if isinstance(one, click.Option) and not one.is_flag for name in one.opts}
+    typed, kept = shlex.split(typed_command())[2:], []
+    while typed and typed[0].startswith("-") and typed[0] != "--":
+        length = 2 if typed[0] in with_value else 1
+        if typed[0].partition("=")[0] not in _OF_WHOLE_SWEEP:
+            kept += typed[:length]
+        del typed[:length]
+    return shlex.join(["fencepost", "exec", "--case", cell.case.name, *map(without_secrets, [*kept, *typed])])
+
+
+def _print(grid: Grid, conclusion: Conclusion, page: Path | None, verbose: bool) -> None:
+    screen, verdict, causes = Screen(verbose=verbose), conclusion.verdict, grid.causes()
+    totals = f": {count(len(grid.cells), 'case')}: {grid.totals_words()}."
+    screen.heading((verdict.upper(), output.COLOURS[verdict]), totals)
+    troubles = len(causes) or int(verdict == "unknown")
+    for line in words.grid_lines(grid.rows(), None if verbose else _ROWS[min(troubles, len(_ROWS) - 1)]):
+        screen.table_row(line, hang=4)
+    pairs = f"  ({words.PAIRS})" if any(row.has_columns for row in grid.rows()) else ""
+    screen.table_row(f"  {words.legend(grid.cells)}{pairs}", hang=2)
+    for place, (cause, cells) in enumerate(causes.items()):
+        _add_cause(screen, cause, cells, place)
+    _add_open_cases(screen, grid, conclusion)
+    about = [outcome.extra for outcome in grid.outcomes if outcome.extra]
+    with screen.verbose_if(verdict != "valid"):
+        screen.caveats("not checked", grid.limits)
+        summary.add_not_checked(screen, about)
+        output.add_tolerated(screen, verdict, (loss for outcome in grid.outcomes for loss in outcome.excused))
+        resumed = f"; {count(grid.resumed, 'case')} resumed" if grid.resumed else ""
+        screen.listed("checked", [f"{summary.totals_words(about)}, in {clock(grid.elapsed_s)}{resumed}"], Rank.RUN)
+    screen.listed("cases", [f"{one.case.name}: {one.state.words}" for one in grid.cells], Rank.VERBOSE)
+    if page is not None:
+        screen.path("page", page)
+    if grid.can_resume:
+        screen.heading("Cases are left. To continue, repeat the command with --resume.")
+    guarantees.add_rule_table(screen, conclusion.claims)
+    screen.show(verdict)
+
+
+def _add_cause(screen: Screen, cause: Cause, cells: Sequence[Cell], place: int) -> None:
+    """Each cause gets its command. The first has its message, and the others too if there is room."""
+    case, outcome = cells[0].case, cells[0].outcome
+    assert outcome is not None
+    rank = Rank.CAVEAT if place else Rank.ALWAYS
+    row = screen.heading((str(cause), "bold"), f", in {count(len(cells), 'case')}", rank=rank)
+    message = next(one["message"] for one in outcome.violations if one["rule"] == cause.rule)
+    screen.heading(f"  When {case.what}: {message}", rank=Rank.IMPORTANT if place else rank, below=row)
+    with screen.verbose_if(place > 0):
+        add_details(screen, outcome.details)
+    if case.never is not None:
+        screen.listed("advice", [f"if that cannot happen, give --never {case.never}"], Rank.NEXT_STEP, below=row)
+    screen.command("repeat", _repeat_line(cells[0]), rank, below=row)
+
+
+def _add_open_cases(screen: Screen, grid: Grid, conclusion: Conclusion) -> None:
+    is_told = conclusion.verdict == "unknown"
+    screen.listed("unknown", [gap.message for gap in conclusion.gaps], Rank.ALWAYS if is_told else Rank.NOTE)
+    unknown = next((cell for cell in grid.cells if cell.state is State.UNKNOWN), None)
+    if is_told and unknown is not None and unknown.outcome is not None:
+        add_details(screen, unknown.outcome.details)
+        screen.command("repeat", _repeat_line(unknown))
+    for state in (State.ACCEPTED, State.NOT_REACHED):
+        by_reason: dict[str | None, list[str]] = {}
+        for cell in grid.having(state):
+            by_reason.setdefault(cell.reason, []).append(cell.case.cell)
+        for reason, names in by_reason.items():
+            screen.listed(state.words, [f"{count(len(names), 'case') if names[1:] else names[0]}: {reason}"], Rank.NOTE)
+
+
+def _data(grid: Grid, conclusion: Conclusion, page: Path | None) -> dict[str, Any]:
+    cases = [
+        {
+            "name": cell.case.name,
+            "service": cell.case.row.service,
+            "row": cell.case.row.title,
+            "column": cell.case.column,
+            "fault": cell.case.what,
+            "state": cell.state,
+            "reason": cell.reason,
+            "violations": cell.outcome.violations if cell.outcome else [],
+            "run_directory": cell.run_directory,
+            "elapsed_s": round(cell.outcome.wall_seconds, 3) if cell.outcome else None,
+        }
+        for cell in grid.cells
+    ]
+    causes = [
+        {
+            "rule": cause.rule,
+            "client_bug": cause.client_bug,
+            "cases": [cell.case.name for cell in cells],
+            "repeat": _repeat_line(cells[0]),
+        }
+        for cause, cells in grid.causes().items()
+    ]
+    ending = {"stopped": grid.stopped, "resumed": grid.resumed, "not_checked": grid.limits, "page": page and str(page)}
+    return {"verdict": conclusion.verdict, **conclusion.to_json(), "cases": cases, "causes": causes, **ending}
+
+
+def _junit_cases(grid: Grid, conclusion: Conclusion) -> Iterator[junit.Case]:
+    for cell in grid.cells:
+        name, outcome = cell.case.name, cell.outcome
+        if outcome is None or cell.state in (State.NOT_REACHED, State.ACCEPTED):
+            yield junit.Case(name, junit.SKIPPED, f"{cell.state.words}: {cell.reason or grid.stopped}")
+        else:
+            details = (f"when {cell.case.what}", *map(str, outcome.details), f"repeat: {_repeat_line(cell)}")
+            yield junit.Case(
+                name, outcome.verdict, cell.reason or "", details, outcome.wall_seconds, tuple(outcome.notes)
+            )
+    if conclusion.verdict == "unknown":  # skipped cases alone would let the job pass
+        yield junit.Case("sweep", "unknown", conclusion.gaps[0].message)
