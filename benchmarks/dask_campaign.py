@@ -32,15 +32,15 @@ _SPEC = RunSpec(seed=0, draws_cluster=True)
 
 
 @cache
-def _real_outcome(is_guided: bool) -> SeedOutcome:
-    return run_seed((CampaignConfig(_SPEC, 0, 1, 1, Path(), guided=is_guided, is_remote=True), 0, ()))
+def _real_outcome(branches: int) -> SeedOutcome:
+    return run_seed((CampaignConfig(_SPEC, 0, 1, 1, Path(), branches=branches, is_remote=True), 0, frozenset()))
 
 
 def trivial_seed(item: Item) -> SeedOutcome:
-    """Return an outcome of the real size at no cost. A guided one has a few states that are new."""
-    config, seed, _ = item
-    outcome = _real_outcome(config.guided)
-    states = (*outcome.states, f"state {seed // 4}") if config.guided else ()
+    """Return an outcome of the real size at no cost. With branches, it has the states that are not common."""
+    config, seed, common = item
+    outcome = _real_outcome(config.branches)
+    states = tuple(state for state in outcome.states if state not in common)
     return for_parent(config, replace(outcome, seed=seed, states=states))
 
 
@@ -113,11 +113,11 @@ def main(seeds: int = 120, results: int = 10_000) -> bool:
         ):
             cluster.count_workers = lambda: None  # type: ignore[method-assign]
             cluster.threads = TARGET_CORES  # as many outstanding tasks as on such a cluster
-            for name, is_guided in (("plain", False), ("guided", True)):
+            for name, branches in (("plain", 0), ("branching", 16)):
                 for number in (50, results):  # the first makes the real outcome, and Dask's pool measures its tasks
                     started_s = time.process_time()
                     measure(
-                        replace(config, seeds=number, guided=is_guided),
+                        replace(config, seeds=number, branches=branches),
                         lambda jobs, _: cluster.pool(jobs, trivial_seed),
                     )
                 client_rate = results / (time.process_time() - started_s)

@@ -100,6 +100,11 @@ class CheckerSet:
             for violation in checker.violations
         )
 
+    @property
+    def has_crashed(self) -> bool:
+        """Whether a checker has raised an exception so far."""
+        return self._failure is not None or any(group.has_crashed for group in self._groups)
+
     def finish(self) -> list[Result]:
         """Return the result of each checker. Call it once, after the last event."""
         results = [result for group in self._groups for result in group.finish()]
@@ -139,6 +144,7 @@ class _Group:
             except Exception as error:  # A broken checker must not hide what the others find.
                 self._unstarted[kind] = f"it failed at the start: {type(error).__name__}: {error}"
         self.active = list(self._checkers.values())
+        self.has_crashed = bool(self._unstarted)
         self._failures: dict[BaseChecker, str] = {}
         #: The routes in use, by whether an event has a process and a node, its type and its name.
         self._routes: list[dict[str, dict[str, _Route]]] = [{}, {}, {}, {}]
@@ -196,6 +202,7 @@ class _Group:
         return self._all_routes[-1]
 
     def _fail(self, owner: BaseChecker | str, failure: str) -> None:
+        self.has_crashed = True
         if isinstance(owner, str):
             self._state.remove(owner, failure)
         else:

@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from fencepost.harness.compare import assumptions
-from fencepost.harness.compare.forking import CAN_FORK, run_in_fork
 from fencepost.harness.compare.migration import STEPS, BenchmarkCluster, Migration, time_migration
 from fencepost.harness.compare.published import MAX_EXTRAPOLATION
+from fencepost.harness.runtime.forking import CAN_FORK, run_in_fork
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.spec import RunSpec, config_of

@@ -1,4 +1,4 @@
-"""The abstract protocol states that a run reached. The coverage-guided search looks for rare ones.
+"""The abstract protocol states that a run reached. The branching search looks for rare ones.
 
 A state is a short string without ids, times or offsets. So two runs that did the same to different nodes reach the same
 states. Examples:
@@ -8,8 +8,6 @@ states. Examples:
 - `alter-partition behind in leader_epoch`: an epoch that is lower than an earlier one of the same key.
 - `raft-state candidate 1 leader 2`: the number of nodes in each role, unless there is just one leader.
 - `isr 1 without its leader`: the size of an ISR, and whether the broker that reports it is a member.
-- `pause at raft-vote-granted`: the last event of a node before a fault hit it.
-- `isr-changed 2^5`: the order of magnitude of an event's count.
 """
 
 from collections import Counter
@@ -30,7 +28,6 @@ class States:
 
     def __init__(self) -> None:
         self.reached: dict[str, None] = {}
-        self._counts: dict[str, int] = {}
         self._last_of_key: dict[str, tuple[str, int | None]] = {}
         self._last_of_node: dict[int, str] = {}
         self._state_of_node: dict[tuple[str, int], str] = {}
@@ -39,20 +36,10 @@ class States:
     def feed(self, event: Event) -> None:
         if event.type == OBSERVE:
             self._observed(event)
-        elif event.type == FAULT:
-            if event.error is None and event.node is not None:
-                self._reach(f"{event.f} at {self._last_of_node.get(event.node, 'the beginning')}")
-        elif event.type != INVOKE:
+        elif event.type not in (INVOKE, FAULT):
             self._reach(f"{event.f} {event.type} {event.error or ''}".rstrip())
 
-    def finish(self) -> tuple[str, ...]:
-        """Add the states for event counts, and return all states."""
-        for f, count in self._counts.items():
-            self._reach(f"{f} 2^{count.bit_length()}")
-        return tuple(self.reached)
-
     def _observed(self, event: Event) -> None:
-        self._counts[event.f] = self._counts.get(event.f, 0) + 1
         if event.error is not None:
             self._reach(f"{event.f} {event.error}")
         if event.epochs is not None:
@@ -65,12 +52,13 @@ class States:
             return
         what = f"{event.f} {event.error}" if event.error else event.f
         if event.key is not None:
-            before, by = self._last_of_key.get(event.key, ("nothing", event.node))
-            self._reach(f"{before} > {what}{'' if by == event.node else ' elsewhere'}")
+            if event.key in self._last_of_key:
+                before, by = self._last_of_key[event.key]
+                self._reach(f"{before} > {what}{'' if by == event.node else ' elsewhere'}")
             self._last_of_key[event.key] = what, event.node
         if event.node is not None:
-            if event.key is None:
-                self._reach(f"{self._last_of_node.get(event.node, 'nothing')} > {what}")
+            if event.key is None and event.node in self._last_of_node:
+                self._reach(f"{self._last_of_node[event.node]} > {what}")
             self._last_of_node[event.node] = what
 
     def _add_epochs(self, f: str, key: str | None, epochs: dict[str, int]) -> None:
@@ -84,9 +72,10 @@ class States:
             self._highest_epoch[of] = max(highest, epoch)
 
     def _add_transition(self, f: str, node: int, state: str) -> None:
-        before = self._state_of_node.get((f, node), "nothing")
+        before = self._state_of_node.get((f, node))
         self._state_of_node[f, node] = state
-        self._reach(f"{f} {before} > {state}")
+        if before is not None:
+            self._reach(f"{f} {before} > {state}")
         counts = Counter(held for (kind, _), held in self._state_of_node.items() if kind == f and held in _ROLES)
         if counts != {"leader": 1}:
             self._reach(f"{f} " + " ".join(f"{held} {count}" for held, count in sorted(counts.items())))
@@ -96,8 +85,8 @@ class States:
 
 
 def states(events: Iterable[Event]) -> tuple[str, ...]:
-    """Return the states that a run reached."""
+    """Return the states that a run, or a part of one, reached."""
     reached = States()
     for event in events:
         reached.feed(event)
-    return reached.finish()
+    return tuple(reached.reached)

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 Command = TypeVar("Command", bound=Callable[..., Any])
 DEFAULT_STORE = Path("store")
 DEFAULT_CLIENTS = 6
+DEFAULT_BRANCHES = 16
 
 
 class Option:
@@ -180,11 +181,24 @@ SEEDS = Option("--seeds", IntRange(1, 60), "Number of seeds.")
 FIRST = Option("--first", IntRange(0, 100), "The first seed.", default=0)
 UNTIL_FAILURE = Option("--until-failure", FLAG, "Stop at the first failing seed.")
 TIME_LIMIT = Option("--time-limit", TIME, "Start no seed after this wall-clock time. Shrinking comes on top.")
-GUIDE = Option("--guide", Choice(["coverage"]), "Also mutate the schedules that reached rare states.")
+GUIDE = Option("--guide", Choice(["coverage"]), f"The same as --branches {DEFAULT_BRANCHES}.")
+BRANCHES = Option(
+    "--branches", IntRange(0, 16), "Copies of each run that get further faults at a handover, such as a failover."
+)
 KEEP = Option("--keep", Choice(["failures", "all"]), "Which runs to store.", default="failures")
 SHRINK = Option("--shrink/--no-shrink shrinks", FLAG, "Shrink the first failure of each rule.", default=True)
 BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure.", default="1m")
 RESUME = Option("--resume", FLAG, "Continue the interrupted campaign with these options in the store.")
+
+
+def branches_asked(options: dict[str, Any], default: int) -> int:
+    """Return the number of branches that --branches and --guide ask for. Raises InputError if they disagree."""
+    branches: int | None = options["branches"]
+    if options["guide"] is None:
+        return default if branches is None else branches
+    if branches == 0:
+        raise InputError(f"--guide {options['guide']}: cannot be used with --branches 0; leave one of them out")
+    return branches or DEFAULT_BRANCHES
 
 
 @contextlib.contextmanager

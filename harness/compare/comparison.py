@@ -15,9 +15,9 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.harness.compare.benchmark import MIGRATION, MODES, Benchmark, modes_of
-from fencepost.harness.compare.forking import CAN_FORK, run_in_fork
 from fencepost.harness.compare.measurements import MEASUREMENTS, Figures
 from fencepost.harness.compare.migration import standard_cluster, time_migration
+from fencepost.harness.runtime.forking import CAN_FORK, run_in_fork
 from fencepost.harness.runtime.pool import Pool, report
 from fencepost.histories.errors import FencepostError
 

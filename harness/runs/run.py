@@ -160,17 +160,29 @@ def run(
     with infrequent_gc():
         execution = _begin(spec, is_one_of_many).with_progress(watch)
         checker = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
-        crash = _drive(execution)
+        crash = drive(execution)
         return _result(execution, None if checker is None else checker.results(), crash, checker, watch)
 
 
 def run_seeking(spec: "RunSpec", rules: "Collection[str]") -> RunResult:
     """A faster `run(until_rules=rules)` for searches in which few runs fail. It stops a little after the violation."""
     with infrequent_gc():
-        execution = _begin(spec, is_one_of_many=True)
-        checker = OnlineChecker(execution, rules, _SEARCH_BATCH_EVENTS)
-        crash = _drive(execution)
-        return _result(execution, checker.results(), crash, checker)
+        return end_search_run(_begin(spec, is_one_of_many=True), rules)
+
+
+def begin_search_run(spec: "RunSpec") -> Execution:
+    """Return a run of a campaign, not yet advanced. It counts the refusals of its fencing checks."""
+    return _begin(spec, is_one_of_many=True, counts_refusals=True)
+
+
+def end_search_run(execution: Execution, rules: "Collection[str] | None") -> RunResult:
+    """Perform and check a run that has not been advanced.
+
+    rules: stop a little after a violation of one of these, or of any rule if it is empty. None never stops early.
+    """
+    checker = None if rules is None else OnlineChecker(execution, rules, _SEARCH_BATCH_EVENTS)
+    crash = drive(execution)
+    return _result(execution, None if checker is None else checker.results(), crash, checker)
 
 
 def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) -> RunResult | None:
@@ -182,7 +194,7 @@ def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) ->
     with infrequent_gc():
         execution = _begin(spec)
         checker = OnlineChecker(execution, (rule,))
-        crash = _drive(execution, until_us)
+        crash = drive(execution, until_us)
         if crash is not None or not (checker.failed or execution.finished):
             return None
         results = checker.results()
@@ -195,7 +207,7 @@ def injects_no_fault(spec: "RunSpec") -> bool:
     """Return whether every fault of the spec is skipped; False if the model crashes. Runs up to the first fault."""
     execution = Execution(spec)
     for until_us in range(_STEP_US, execution.phases.heal_us + _STEP_US, _STEP_US):
-        if _drive(execution, until_us) is not None or injected_faults(execution.recorder.events):
+        if drive(execution, until_us) is not None or injected_faults(execution.recorder.events):
             return False
     return True
 
@@ -240,14 +252,14 @@ def _with_progress(events: "Sequence[Event]", watch: ProgressListener) -> "Itera
     watch.begin("checking the clients' operations")
 
 
-def _begin(spec: "RunSpec", is_one_of_many: bool = False) -> Execution:
+def _begin(spec: "RunSpec", is_one_of_many: bool = False, counts_refusals: bool = False) -> Execution:
     """Return the run, not yet advanced, with its claims in its header."""
-    execution = Execution(spec, is_one_of_many)
+    execution = Execution(spec, is_one_of_many, counts_refusals)
     execution.header = with_claims(execution.header)
     return execution
 
 
-def _drive(execution: Execution, until_us: int | None = None) -> Crash | None:
+def drive(execution: Execution, until_us: int | None = None) -> Crash | None:
     """Run to the end or to `until_us`. Return the crash if the model raised an exception."""
     try:
         execution.run_to_end() if until_us is None else execution.run_until(until_us)
@@ -284,7 +296,7 @@ def _result(
 
 def _passes(spec: "RunSpec") -> bool:
     execution = _begin(spec, is_one_of_many=True)
-    if _drive(execution) is not None:
+    if drive(execution) is not None:
         return False
     return bool(finish(partial(RunResult, spec), execution.header, execution.recorder.events))
 

@@ -1,6 +1,6 @@
 """A campaign: many seeds of one spec, run in parallel.
 
-Seeds are independent and a run is a pure function of its spec. Results are counted in the order of their seeds. So they
+A run is a pure function of its spec, and its branches know only much lower seeds. Results are counted in order. So they
 depend neither on the number of workers nor on the order in which they finish. With `until_failure` the campaign ends at
 the lowest failing seed. With known bugs switched on, it ends at the lowest seed that breaks one of the rules that must
 catch them; other failures are reported too.
@@ -12,25 +12,20 @@ import traceback
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.runs.store import check_store
 from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskPool, TaskResult
 from fencepost.harness.search import journal as journals
-from fencepost.harness.search.guide import Guide, Parents, last_known_seed, packed, planned_schedule
+from fencepost.harness.search.branching.rarity import Rarity, last_known_seed
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.summary import options, store_campaign
-from fencepost.harness.terminal.notes import checker_notes
 from fencepost.harness.text.words import joined
 from fencepost.histories.errors import FencepostError, StoreError
 
-if TYPE_CHECKING:
-    from fencepost.harness.runs.run import RunResult
-
-#: A worker's task: the campaign, the seed, and the schedules that guided search has chosen to mutate.
-Item = tuple[CampaignConfig, int, Parents]
+#: A worker's task: the campaign, the seed, and the states that the campaign has often seen.
+Item = tuple[CampaignConfig, int, frozenset[int]]
 Progress = Callable[[Campaign], None]
 
 #: At most this many results wait for that of a lower seed.
@@ -95,7 +90,7 @@ class _Search:
             campaign.journal = journals.Journal(config.store, f"campaign-{config.name}", options(config))
         self.early: dict[int, SeedOutcome] = {}
         self._config, self._counted = config, counted
-        self._guide = Guide(config.first) if config.guided else None
+        self._rarity = Rarity(config.first)
         #: The failing seed at which the campaign ends, as far as is known, and whether all lower seeds are done too.
         self._failure: int | None = None
         self._failing: list[int] = []
@@ -145,24 +140,25 @@ class _Search:
             campaign.stopped = TIME_IS_UP
 
     def _items(self, last_start: float | None, begun: set[int]) -> Iterator[Item | NotYet]:
-        config, guide = self._config, self._guide
+        config = self._config
         for seed in range(self._next_seed, config.first + config.seeds):
-            needed = seed - _MOST_AHEAD if guide is None else last_known_seed(config.first, seed)
+            needed = last_known_seed(config.first, seed) if config.branches else seed - _MOST_AHEAD
             while needed >= self._next_seed and self._failure is None:
                 yield NotYet()
             is_late = last_start is not None and time.monotonic() > last_start and (begun or self.campaign.done)
             if self._failure is not None or is_late:
                 return
             begun.add(seed)
-            yield config, seed, () if guide is None else guide.parents(seed)
+            yield config, seed, self._rarity.common(seed)
 
     def _take(self, outcome: SeedOutcome) -> None:
         campaign, config = self.campaign, self._config
         if self._failure is not None and outcome.seed > self._failure:
             return  # it will not be counted, and a large cluster sends hundreds of them
-        if outcome.result is not None:
-            result, outcome.result = outcome.result, None
-            _store(config, result, outcome)
+        if outcome.has_runs:
+            from fencepost.harness.search.seed import store_runs
+
+            store_runs(config, outcome)
         elif config.subject is not None and config.is_remote and config.stores(outcome):
             # Only runs that repeat exactly go to other machines, which cannot reach the store.
             again = config.subject.run_seed(replace(config, is_remote=False), outcome.seed)
@@ -178,8 +174,7 @@ class _Search:
         campaign = self.campaign
         campaign.add(outcome)
         self._counted(outcome)
-        if self._guide is not None:
-            self._guide.add(outcome.faults, outcome.states)
+        self._rarity.add(outcome.states)
         if outcome.seed == self._failure:
             rules = campaign.sought_rules(outcome)
             found = "a failure was found" if self._config.until_failure else f"{len(self._failing)} seeds have failed"
@@ -218,7 +213,11 @@ def run_seed(item: Item) -> SeedOutcome:
     """Run one seed in a worker. Raises FencepostError; any other exception becomes an `unknown` result."""
     try:
         config, seed, _ = item
-        return _run_seed(*item) if config.subject is None else config.subject.run_seed(config, seed)
+        if config.subject is not None:
+            return config.subject.run_seed(config, seed)
+        from fencepost.harness.search.seed import simulate_seed
+
+        return for_parent(config, simulate_seed(*item))
     except FencepostError:
         raise
     except Exception as error:
@@ -227,49 +226,8 @@ def run_seed(item: Item) -> SeedOutcome:
         return SeedOutcome(item[1], "unknown", gaps=[Gap(GapKind.CRASH, f"fencepost crashed: {crash}")])
 
 
-def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcome:
-    from fencepost.harness.analysis.states import states
-    from fencepost.harness.runs.run import report, run, run_seeking
-
-    started = time.thread_time()
-    spec = replace(config.spec, seed=seed)
-    if config.guided:
-        spec = replace(spec, faults=planned_schedule(config.spec, seed, parents))
-    result = run_seeking(spec, config.sought) if config.search_only else run(spec, is_one_of_many=True)
-    outcome = SeedOutcome(seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
-    outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
-    if config.guided:
-        outcome.faults, outcome.states = packed(result.spec.faults or ()), states(result.events)
-    if not config.search_only or result.verdict != "valid":
-        data = report(result, config.not_modelled)
-        outcome.digest, outcome.violations, outcome.excused = result.digest, data["violations"], data["excused"]
-        outcome.coverage, outcome.away = result.coverage, result.away
-        outcome.kernel_events, outcome.virtual_us = result.kernel_events, result.end_us
-        if config.stores(outcome) and config.is_remote:
-            outcome.result = result
-        elif config.stores(outcome):
-            _store(config, result, outcome)
-    outcome.cpu_seconds = time.thread_time() - started
-    return for_parent(config, outcome)
-
-
 def for_parent(config: CampaignConfig, outcome: SeedOutcome) -> SeedOutcome:
     """Return the outcome. A remote worker adds its line of the journal, unless the parent will change it."""
-    if config.is_remote and not config.search_only and outcome.result is None:
+    if config.is_remote and not config.search_only and not outcome.has_runs:
         outcome.text = outcome.to_json()
     return outcome
-
-
-def _store(config: CampaignConfig, result: "RunResult", outcome: SeedOutcome) -> None:
-    """Store the run and its report, and note in the outcome where, or why not."""
-    from fencepost.harness.report.writing import report_failure
-    from fencepost.harness.runs.run import report, store_run
-
-    try:
-        outcome.run_directory = str(store_run(result, config.store, config.not_modelled))
-        if not config.search_only:
-            outcome.unstored = report_failure(result, report(result, config.not_modelled))
-    except StoreError as error:
-        outcome.unstored = str(error)
-    if outcome.unstored is not None and outcome.violations:
-        outcome.spec = result.spec

@@ -75,7 +75,7 @@ def hunt(
     searching: Callable[[KnownBug], Progress],
     shrinking: Callable[[Shrinker], None],
     *,
-    guided: bool = False,
+    branches: int = 0,
     mode: str = "kraft",
     first_seeds: Sequence[int] = (0,),
     most_runs: int | None = None,
@@ -87,7 +87,7 @@ def hunt(
 
     budget_seconds: the wall-clock limit of each search.
     searching, shrinking: progress callbacks.
-    guided: use coverage-guided search.
+    branches: how many each seed tries.
     mode: the mode for bugs that exist in every mode.
     most_runs: the maximum number of runs of each search.
     workload_kind: instead of the one that the bug needs.
@@ -103,7 +103,7 @@ def hunt(
         )
         searches: list[Campaign] = []
         config = CampaignConfig(spec, 0, most_runs or _MAX_SEEDS, jobs, store, until_failure=True, sought=bug.rules)
-        config = replace(config, guided=guided, search_only=True, time_limit_s=budget_seconds)
+        config = replace(config, branches=branches, search_only=True, time_limit_s=budget_seconds)
         for first in first_seeds:
             searches.append(run_campaign(replace(config, first=first), searching(bug), make_pool=make_pool))
             if searches[-1].interrupted:

@@ -1,6 +1,7 @@
 """The result of one seed of a campaign."""
 
 import json
+from collections import Counter
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -10,6 +11,7 @@ from fencepost.checkers.core.notes import note_from_data, note_to_data
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.measurement import Outage
 from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.text.details import Detail, DetailKind
 
 if TYPE_CHECKING:
@@ -27,11 +29,13 @@ class SeedOutcome:
     gaps: why the verdict cannot be `valid`.
     claims: what the run was to show, and how far it has.
     notes: what the run did not test, a line each.
-    faults, states: the packed schedule and the states that it reached; set only for guided search. A subject keeps its
-        own form of the faults there.
+    faults: the schedule, in the form of the campaign's subject.
+    states: the ids of the states that it or its branches reached, and that were not common.
+    branches: those that were tried. If one has failed, the verdict, violations, claims and directory are its own.
+    refusals: how often each fencing check of the run refused something, also in branches.
     unstored: why the run or its report could not be stored, or None.
     spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
-    result: the whole run, if the parent must store it because the worker is on another machine.
+    result, branch: the seed's run and its failed branch, until they are stored. The parent stores for a remote worker.
     details: further lines about its violations.
     extra: JSON data of the campaign's subject.
     wall_seconds: how long a run in real time took.
@@ -50,7 +54,7 @@ class SeedOutcome:
     kernel_events: int = 0
     virtual_us: int = 0
     faults: str | None = None
-    states: tuple[str, ...] = ()
+    states: tuple[int, ...] = ()
     unstored: str | None = None
     spec: "RunSpec | None" = None
     away: OutageStats = field(default_factory=OutageStats)
@@ -60,7 +64,15 @@ class SeedOutcome:
     extra: dict[str, Any] = field(default_factory=dict)
     wall_seconds: float = 0.0
     claims: list[Claim] = field(default_factory=list)
+    branches: BranchCounts = field(default_factory=BranchCounts)
+    refusals: Counter[str] = field(default_factory=Counter)
+    branch: "RunResult | None" = None
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
+
+    @property
+    def has_runs(self) -> bool:
+        """Whether it holds a run that is still to be stored."""
+        return self.result is not None or self.branch is not None
 
     @property
     def first_rule(self) -> str | None:
@@ -85,7 +97,7 @@ class SeedOutcome:
         return self.text or json.dumps(self.to_data(), separators=(",", ":")).encode()
 
     def to_data(self) -> dict[str, Any]:
-        """Return JSON data without `spec` and `result`: a line of a journal of format 3."""
+        """Return JSON data without the spec and the runs: a line of a journal of format 3."""
         away = self.away
         lengths_us = {
             what: {fault: list(counts.items()) for fault, counts in by_fault.items()}
@@ -97,6 +109,8 @@ class SeedOutcome:
             **data,
             "spec": None,
             "result": None,
+            "branch": None,
+            "branches": self.branches.to_data(),
             "notes": list(map(note_to_data, self.notes)),
             "gaps": [list(gap) for gap in self.gaps],
             "claims": [claim.to_json() for claim in self.claims],
@@ -119,6 +133,8 @@ class SeedOutcome:
         typed = {
             "coverage": Coverage(**data["coverage"]),
             "away": away,
+            "branches": BranchCounts.from_data(data["branches"]) if "branches" in data else BranchCounts(),
+            "refusals": Counter(data.get("refusals", {})),
             "states": tuple(data["states"]),
             "notes": list(map(note_from_data, data.get("notes", ()))),
             "details": list(map(_detail, data.get("details", ()))),

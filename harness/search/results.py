@@ -14,6 +14,7 @@ from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series, is_by_chance
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.simulation.spec import RunSpec
@@ -60,7 +61,7 @@ class CampaignConfig:
     spec: what every seed runs; its own seed is ignored.
     keep: which runs are stored, "failures" or "all".
     sought: `until_failure` waits for a violation of one of these rules; empty means any rule.
-    guided: use coverage-guided search (see `guide`).
+    branches: how many branches each seed tries (see `branching`).
     not_modelled, may_decide: the user's properties that have no effect, as in `RunOptions`.
     search_only: only find a seed that breaks a sought rule, and stop that run at the violation. Valid runs get no
         digest, failures no HTML report, and the campaign no summary and no journal.
@@ -79,7 +80,7 @@ class CampaignConfig:
     keep: str = "failures"
     not_modelled: tuple[str, ...] = ()
     sought: tuple[str, ...] = ()
-    guided: bool = False
+    branches: int = 0
     may_decide: dict[str, str] = field(default_factory=dict)
     search_only: bool = False
     time_limit_s: float | None = None
@@ -118,7 +119,7 @@ class Campaign:
     reasons: the same for the kind of their first gap.
     series: the claims and verdicts of all seeds.
     expected_losses: reason -> their number.
-    coverage, away: the sums over all seeds.
+    coverage, away, branches, refusals: the sums over all seeds.
     common_notes: the notes that every seed has, but for their numbers.
     started, ended: monotonic wall-clock seconds.
     stopped: why it ended early, or None.
@@ -140,6 +141,7 @@ class Campaign:
         self.common_notes: list[str] = []
         self.coverage, self.away = Coverage(), OutageStats()
         self.failing, self.reasons, self.expected_losses = Counter[str](), Counter[ReasonKind](), Counter[str]()
+        self.branches, self.refusals = BranchCounts(), Counter[str]()
         self.series = Series(config.by_chance)
         self._unstored, self._kinds = Counter[str](), Counter[object]()
         self._hasher = hashlib.sha256()
@@ -156,6 +158,8 @@ class Campaign:
         self._hasher.update(f"{outcome.seed} {outcome.digest}\n".encode())
         self.coverage.add(outcome.coverage)
         self.away.add(outcome.away)
+        self.branches.add(outcome.branches)
+        self.refusals.update(outcome.refusals)
         self.cpu_seconds += outcome.cpu_seconds
         self.kernel_events += outcome.kernel_events
         self.virtual_us += outcome.virtual_us

@@ -49,9 +49,16 @@ _END_CHECK_US = 50_000
 _RECOVERY_CHECK_US = 500_000
 
 
-def make_cluster(spec: RunSpec, config: EffectiveConfig, recorder: Recorder) -> SimulatedCluster:
-    """Build the cluster of the spec's mode, with the spec's bugs enabled."""
+def make_cluster(
+    spec: RunSpec, config: EffectiveConfig, recorder: Recorder, refusals: Counter[str] | None = None
+) -> SimulatedCluster:
+    """Build the cluster of the spec's mode, with the spec's bugs enabled.
+
+    refusals: if set, it counts the refusals of the fencing checks.
+    """
     composer, world = composer_with(spec.bugs, spec.mode), physics(spec.profile, spec.steady)
+    if refusals is not None:
+        composer = composer.counting(refusals)
     setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
     if spec.mode == "zk":
         return ZkCluster(setup, config.zookeeper, config.consumer)
@@ -76,9 +83,10 @@ class Execution:
     """A run that can be advanced step by step. `spec` is the completed spec; `header` is the history's header.
 
     is_one_of_many: a campaign claims the kinds of fault that `draw_from` names, so this run does not.
+    counts_refusals: count in `refusals` how often each fencing check refuses something.
     """
 
-    def __init__(self, spec: RunSpec, is_one_of_many: bool = False) -> None:
+    def __init__(self, spec: RunSpec, is_one_of_many: bool = False, counts_refusals: bool = False) -> None:
         spec = with_required_quorum(with_generated_cluster(in_stored_form(spec, "the spec")))
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
@@ -91,7 +99,8 @@ class Execution:
         self._pause_us = config.client.session_timeout_us // 3
         self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
-        self.cluster = make_cluster(spec, config, self.recorder)
+        self.refusals = Counter[str]()
+        self.cluster = make_cluster(spec, config, self.recorder, self.refusals if counts_refusals else None)
         self.cluster.simulation.shared(Placement).pinned = spec.assignments
         for client in self.cluster.clients:
             client.producer_config = config.producer

@@ -5,8 +5,11 @@ a component directly. It calls the run's composer, which adds the bugs that are 
 `composer(RaftReplica)(...)`.
 """
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeVar
+
+from fencepost.model.kernel.fencing_checks import counting_refusals
 
 T = TypeVar("T")
 
@@ -16,24 +19,38 @@ class Composer:
 
     patches: the bugs' classes. Each is a subclass of the component that it breaks.
     variants: component -> the subclass that replaces it in some mode. Patches of both classes apply.
+    refusals: if set, it counts the refusals of the components' fencing checks.
     Raises ValueError if two patches override the same method of one component.
     """
 
-    def __init__(self, patches: Sequence[type] = (), variants: Mapping[type, type] | None = None) -> None:
+    def __init__(
+        self,
+        patches: Sequence[type] = (),
+        variants: Mapping[type, type] | None = None,
+        refusals: Counter[str] | None = None,
+    ) -> None:
         self._patches = tuple(patches)
         self._variants = variants or {}
+        self._refusals = refusals
         self._composed: dict[type, type] = {}
 
     def __call__(self, base: type[T]) -> type[T]:
         """Return `base` or its variant, with all of its patches mixed in."""
         composed = self._composed.get(base)
         if composed is None:
-            composed = self._composed[base] = self._compose(base)
+            composed = self._compose(base)
+            if self._refusals is not None:
+                composed = counting_refusals(self._variants.get(base, base), composed, self._refusals)
+            self._composed[base] = composed
         return composed
 
     def with_variants(self, variants: Mapping[type, type]) -> "Composer":
         """Return a composer with the same patches and these variants."""
-        return Composer(self._patches, variants)
+        return Composer(self._patches, variants, self._refusals)
+
+    def counting(self, refusals: Counter[str]) -> "Composer":
+        """Return a composer with the same patches and variants, which counts refusals."""
+        return Composer(self._patches, self._variants, refusals)
 
     def _compose(self, base: type) -> type:
         variant = self._variants.get(base, base)

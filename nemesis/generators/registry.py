@@ -1,6 +1,6 @@
 """The registry of generators, and the weights of all episodes, groups and kinds.
 
-Campaigns, coverage guidance and the Hypothesis strategies choose from these tables. A seed uses a random subset of each
+Campaigns, their branches and the Hypothesis strategies choose from these tables. A seed uses a random subset of each
 table (swarm testing; Groce et al., ISSTA 2012), so that no entry always masks another.
 """
 

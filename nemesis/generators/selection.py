@@ -164,10 +164,9 @@ def episodes_of_missing(
     return [fault for swarm in swarms for fault in swarm.scattered(1)]
 
 
-def generate_episode(rng: RandomSource, timing: FaultTiming, selection: str, at_us: int) -> list[Fault]:
-    """Return one more episode that starts at `at_us`, or at a point after that time."""
-    selection = _without_beyond(selection)[0] or ",".join(BEYOND_KINDS)
-    return _only(_swarm_of(rng, timing, selection).episode(at_us)[0], _kinds(timing, selection))
+def further_kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
+    """Return the kinds that a search may add to a schedule that was generated from this selection."""
+    return _kinds(timing, _without_beyond(selection)[0] or ",".join(BEYOND_KINDS))
 
 
 def _kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
@@ -179,7 +178,8 @@ def _kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
     return selected_kinds(selection, timing.side if selection == CORE else "migration")
 
 
-def _only(faults: Sequence[Fault], kinds: Sequence[str]) -> list[Fault]:
+def only_kinds(faults: Sequence[Fault], kinds: Sequence[str]) -> list[Fault]:
+    """Return the faults of these kinds, without their references to the others."""
     return without_dangling(fault for fault in faults if fault.kind in kinds)
 
 
@@ -205,7 +205,7 @@ def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int, p
         faults = _generate_sequences(swarm)
         faults += _coordinator_series(swarm) if timing.has_transactions else []
     if mix == CORE:
-        return _only(faults, _kinds(timing, mix))
+        return only_kinds(faults, _kinds(timing, mix))
     if not timing.is_migration and plan.quiet_us is None and rng.chance(1, registry.PERMANENT_LOSS_ONE_IN):
         faults += _generate_remaining(rng, timing)
     return faults

@@ -61,6 +61,10 @@ class Injector:
         self._inject(len(self._faults) - 1, Occurrence())
         return len(self._faults) - 1 in self._active
 
+    def is_active(self, index: int) -> bool:
+        """Return whether a fault was injected and has not ended."""
+        return index in self._active
+
     def end_now(self, index: int) -> None:
         """End an active fault before its duration is over, as its `until` would."""
         self._end_early(index, Occurrence())

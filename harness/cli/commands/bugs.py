@@ -94,6 +94,7 @@ def _known(bug_id: str) -> "KnownBug":
 @Option("--budget", TIME, "Wall-clock limit for each bug and first seed, including shrinking.", default="5m")
 @Option("--runs", IntRange(1, 300), "Give up a search after this many runs.", "no limit")
 @shared.FIRST.here("Repeat the option to search several times and report the median.", multiple=True, default=[0])
+@shared.BRANCHES.here(unset="0")
 @declared(shared.WORKLOAD, shared.SHRINK, shared.GUIDE, shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: Path, **options: Any) -> int:
     """Run the default campaign against each bug until it is found, then shrink the failure."""
@@ -109,6 +110,7 @@ def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: 
     hunted = [bug for bug in hunted if mode is None or bug.mode in ("any", mode)]
     if not hunted:
         raise InputError(f"--mode {mode}: none of these bugs is of that mode")
+    branches = shared.branches_asked(options, 0)
     check_store(store)
     done: list[hunts.Hunted] = []
     with contextlib.suppress(KeyboardInterrupt), pools(options["dask"], jobs) as make_pool, Progress() as watch:
@@ -119,7 +121,7 @@ def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: 
             budget / 1_000_000,
             bug_output.progress_callback(watch, hunted, budget / 1_000_000),
             shrink_output.progress_callback(watch),
-            guided=options["guide"] is not None,
+            branches=branches,
             mode=mode or "kraft",
             first_seeds=options["first"],
             most_runs=options["runs"],

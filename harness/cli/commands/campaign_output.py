@@ -83,6 +83,7 @@ def print_campaign(
             Rank.VERBOSE if campaign.verdict == "valid" else Rank.ALWAYS,
         )
         screen.listed("runs", [_runs_words(campaign)], Rank.RUN)
+        screen.listed("branches", [campaign.branches.words()] if campaign.config.branches else [], Rank.RUN)
         output.add_cluster(screen, cluster)
         first, *others = coverage_words(campaign.coverage.to_data(), *_known(campaign))
         screen.listed("coverage", [first], Rank.DETAIL)
@@ -260,10 +261,10 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
 
 
 def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
-    """Return the command that repeats a seed: `replay` if it was stored, otherwise `run` or a guided campaign."""
+    """Return the command that repeats a seed: `replay` if it was stored, otherwise `run` or the campaign itself."""
     if outcome.run_directory is not None:
         return output.replay_line(outcome.run_directory)
-    if campaign.config.guided or campaign.config.subject:  # the seed's schedule depends on earlier runs
+    if (outcome.branches.tried and outcome.verdict != "valid") or campaign.config.subject:  # `run` has other faults
         return typed_command()
     spec = campaign.config.spec
     bugs = "".join(f" --bug {bug}" for bug in spec.bugs)
@@ -294,6 +295,8 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
         "judged": cluster_under_test(config.spec).to_data(),
         "not_modelled": list(config.not_modelled),
         "may_decide": config.may_decide,
+        "branches": campaign.branches.to_data(),
+        "refusals": dict(sorted(campaign.refusals.items())),
         "sought": list(config.sought),
         "kernel_events": campaign.kernel_events,
     }

@@ -31,9 +31,10 @@ _SEEDS = 60
 @shared.SEEDS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
 @shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
+@shared.BRANCHES.here(unset="0")
 @declared(shared.BUDGET, shared.FIRST, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
 @declared(shared.RESUME, *shared.SIMULATED_RUN)
-def campaign(as_json: bool, junit: Path | None, guide: str | None, **options: Any) -> int:
+def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
     """Run many seeds in parallel, and group the failures by the rule that they broke."""
     from fencepost.harness.cli.commands import campaign_output, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
@@ -46,14 +47,16 @@ def campaign(as_json: bool, junit: Path | None, guide: str | None, **options: An
     from fencepost.model.bugs.catalogue import all_bugs
 
     asked = build_spec(options["first"], options)
-    if guide is not None and asked.spec.faults is not None:
-        raise InputError(f"--guide {guide}: cannot be used with --schedule; guided search generates its own schedules")
+    branches = shared.branches_asked(options, 0)
+    if branches and asked.spec.faults is not None:
+        option = f"--guide {options['guide']}" if options["guide"] else f"--branches {branches}"
+        raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
     config = campaign_config(
         asked.spec,
         options["seeds"] or (None if options["time_limit"] else _SEEDS),
         options,
         sought=tuple(dict.fromkeys(rule for bug in asked.spec.bugs for rule in all_bugs()[bug].rules)),
-        guided=guide is not None,
+        branches=branches,
         not_modelled=tuple(asked.not_modelled),
         may_decide=asked.may_decide,
     )

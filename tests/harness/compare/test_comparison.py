@@ -12,10 +12,10 @@ from soak_cases import soak_after
 
 from fencepost.harness.compare.benchmark import SECOND_US, Benchmark
 from fencepost.harness.compare.comparison import Comparison, ComparisonConfig, Measured, WorkItem, measure
-from fencepost.harness.compare.forking import run_in_fork
 from fencepost.harness.compare.measurements import MEASUREMENTS, failover
 from fencepost.harness.compare.published import CLAIMS, extrapolated_us, growth_us
 from fencepost.harness.compare.tables import growth_lines
+from fencepost.harness.runtime.forking import run_in_fork
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.protocol.data import ProduceRequest
 

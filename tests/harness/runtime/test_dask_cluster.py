@@ -155,11 +155,17 @@ def test_a_worker_that_is_killed_costs_only_time(shared, tmp_path):
         if campaign.done >= 1 and shared.workers[0].poll() is None:
             shared.kill(shared.workers[0])
 
-    config = CampaignConfig(SMALL, 0, 12, 1, tmp_path, guided=True)
+    config = CampaignConfig(SMALL, 0, 12, 1, tmp_path, branches=1)
     with connect(shared) as cluster:
         remote = run_campaign(config, kill_one, make_pool=cluster.pool)
     assert shared.workers[0].poll() is not None
-    assert (remote.done, remote.digest) == (12, run_campaign(config, quiet).digest)
+    local = run_campaign(config, quiet)
+    assert (remote.done, remote.digest, remote.branches, remote.refusals) == (
+        12,
+        local.digest,
+        local.branches,
+        local.refusals,
+    )
     assert [outcome.to_data() for outcome in remote.journal] == [
         json.loads(json.dumps(outcome.to_data())) | {"states": outcome.states, "away": ANY}
         for outcome in remote.outcomes.values()

@@ -3,6 +3,7 @@
 import json
 import signal
 import tracemalloc
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -16,6 +17,7 @@ from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.cli.options import pools
 from fencepost.harness.runtime.pool import Pool, TaskResult
 from fencepost.harness.search import campaign as campaigns
+from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import KEPT, UNLIMITED, Campaign, CampaignConfig
@@ -148,16 +150,16 @@ def test_failures_beyond_the_first_are_not_stored(config, monkeypatch):
                 yield TaskResult(item, replace(pool_tasks.trivial_seed(item), result=item[1] % 10 == 0 or None))
 
     stored = []
-    monkeypatch.setattr(campaigns, "_store", lambda config, result, outcome: stored.append(outcome.seed))
+    monkeypatch.setattr("fencepost.harness.search.seed.store_runs", lambda config, outcome: stored.append(outcome.seed))
     campaign = run_campaign(replace(config, until_failure=True), lambda _: None, make_pool=Unordered)
     assert (stored, campaign.done, [outcome.seed for outcome in campaign.found()]) == ([20, 10], 10, [10])
 
 
-def test_a_guided_seed_that_was_not_stored_is_repeated_by_its_campaign(config, monkeypatch):
+def test_a_branch_that_was_not_stored_is_repeated_by_its_campaign(config, monkeypatch):
     monkeypatch.setattr("sys.argv", ["fencepost", "campaign", "--guide", "coverage"])
     assert [
-        campaign_output.replay_of(Campaign(replace(config, guided=guided)), SeedOutcome(3, "unknown"))
-        for guided in (False, True)
+        campaign_output.replay_of(Campaign(config), SeedOutcome(3, "unknown", branches=branches))
+        for branches in (BranchCounts(), BranchCounts(Counter(controller=1), failed=1))
     ] == ["fencepost run --mode kraft --seed 3", "fencepost campaign --guide coverage"]
 
 

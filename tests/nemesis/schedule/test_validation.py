@@ -8,13 +8,11 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.schedules.schedule_file import is_spec, read_schedule
-from fencepost.harness.simulation.execution import complete, fault_timing_of
+from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
-from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.generators.mutation import mutated
 from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 
 _KILL = {"kind": "kill", "at": "3s", "duration": "1s", "target": "broker"}
@@ -179,16 +177,13 @@ def test_combined_nodes_are_brokers_and_controllers() -> None:
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_no_generated_mutated_or_shrunk_schedule_is_refused(mode: str) -> None:
-    generated = [_generated(mode, seed) for seed in SEEDS]
-    config = config_of(generated[0])
-    timing = fault_timing_of(generated[0], config, phases(mode, generated[0].duration_us, config))
-    for seed, (spec, other) in enumerate(zip(generated, generated[1:] + generated[:1], strict=True)):
+def test_no_generated_or_shrunk_schedule_is_refused(mode: str) -> None:
+    for seed in SEEDS:
+        spec = _generated(mode, seed)
         check_spec(spec, "drawn")
-        faults, others = ([fault_from_data(fault, "drawn") for fault in one.faults or ()] for one in (spec, other))
-        near = mutated(faults, others, timing, Stream(seed, "guide"), "all")
+        faults = [fault_from_data(fault, "drawn") for fault in spec.faults or ()]
         kept = [without_dangling(faults[first::step]) for first in (0, 1) for step in (1, 2, 3)]
-        for changed in (near, *kept):
+        for changed in kept:
             check_spec(RunSpec(seed, mode, faults=[fault.to_data() for fault in changed]), "changed")
 
 

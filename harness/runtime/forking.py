@@ -7,6 +7,7 @@ import os
 import pickle
 import signal
 import sys
+import threading
 from collections.abc import Callable
 from types import FrameType
 from typing import Any
@@ -16,15 +17,26 @@ from fencepost.histories.errors import FencepostError
 CAN_FORK = hasattr(os, "fork")
 
 
+class ForkError(FencepostError):
+    """A forked process could not start, or has died."""
+
+
 def run_in_fork(task: Callable[..., Any], *args: Any) -> Any:
-    """Return the task's result, which must be picklable. Raises FencepostError if the task does or the child dies."""
+    """Return the task's result, which must be picklable. Raises ForkError, or the task's FencepostError."""
     reading, writing = os.pipe()
-    child = os.fork()
+    try:
+        child = os.fork()
+    except OSError as refusal:
+        os.close(reading)
+        os.close(writing)
+        raise ForkError(f"no process could be forked: {refusal.strerror}") from None
     if child == 0:
         os.close(reading)
         _answer(writing, task, args)
     os.close(writing)
-    before = signal.signal(signal.SIGTERM, _end)
+    # Only the main thread can set a handler, and a Dask worker runs its tasks in others.
+    is_main = threading.current_thread() is threading.main_thread()
+    before = signal.signal(signal.SIGTERM, _end) if is_main else None
     try:
         with os.fdopen(reading, "rb") as stream:
             answer = stream.read()
@@ -34,9 +46,10 @@ def run_in_fork(task: Callable[..., Any], *args: Any) -> Any:
         os.waitpid(child, 0)
         raise
     finally:
-        signal.signal(signal.SIGTERM, before)
+        if is_main:
+            signal.signal(signal.SIGTERM, before)
     if code != 0:
-        raise FencepostError(f"a measuring process exited with {code}; it may have run out of memory")
+        raise ForkError(f"a forked process exited with {code}; it may have run out of memory")
     value, error = pickle.loads(answer)
     if error is not None:
         raise error
@@ -54,6 +67,8 @@ def _answer(writing: int, task: Callable[..., Any], args: tuple[Any, ...]) -> No
         with os.fdopen(writing, "wb") as stream:
             stream.write(pickle.dumps(answer))
         code = 0
+    except BrokenPipeError:
+        code = 0  # The parent has ended, so nobody is left to tell.
     finally:
         if code:
             sys.excepthook(*sys.exc_info())

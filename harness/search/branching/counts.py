@@ -1,0 +1,46 @@
+"""How many branches were tried, and how far they were checked."""
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+
+@dataclass(slots=True)
+class BranchCounts:
+    """The branches of a seed or a campaign.
+
+    handovers: their number by the kind of handover at which they began.
+    finished: those that ran to the end with all checks. The others say nothing about recovery or the final reads.
+    nested: those that continued a branch with a rare state.
+    failed: those that decided their seed's verdict.
+    """
+
+    handovers: Counter[str] = field(default_factory=Counter)
+    finished: int = 0
+    nested: int = 0
+    failed: int = 0
+
+    @property
+    def tried(self) -> int:
+        return self.handovers.total()
+
+    def add(self, other: "BranchCounts") -> None:
+        """Add those of another seed."""
+        self.handovers.update(other.handovers)
+        self.finished += other.finished
+        self.nested += other.nested
+        self.failed += other.failed
+
+    def words(self) -> str:
+        """Return a line for the terminal."""
+        return f"{self.finished:,} fully checked; {self.tried - self.finished:,} cut short, without the final checks"
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the field `branches` of `--json`."""
+        counts = {"tried": self.tried, "finished": self.finished, "nested": self.nested, "failed": self.failed}
+        return {**counts, "handovers": dict(sorted(self.handovers.items()))}
+
+    @classmethod
+    def from_data(cls, data: dict[str, Any]) -> Self:
+        """The inverse of `to_data`."""
+        return cls(Counter(data["handovers"]), data["finished"], data["nested"], data["failed"])

@@ -1,0 +1,107 @@
+"""Finds the handovers in a history: the moments at which a role or a membership passes on."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from enum import StrEnum
+from typing import NamedTuple
+
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.generators import groups
+
+
+class HandoverKind(StrEnum):
+    """What changes hands."""
+
+    QUORUM_LEADER = "quorum-leader"
+    CONTROLLER = "controller"
+    PARTITION_LEADER = "partition-leader"
+    BROKER_EPOCH = "broker-epoch"
+    GROUP_COORDINATOR = "group-coordinator"
+    TRANSACTION_COORDINATOR = "transaction-coordinator"
+    ZOOKEEPER_LEADER = "zookeeper-leader"
+    ZOOKEEPER_SESSION = "zookeeper-session"
+    VOTER_SET = "voter-set"
+    MIGRATION_STEP = "migration-step"
+    REBALANCE = "rebalance"
+
+
+class Handover(NamedTuple):
+    """One handover.
+
+    nodes: the node that has reported it, and the one that reported the last one of this role.
+    key: its partition or group, if it has one.
+    """
+
+    kind: HandoverKind
+    time_us: int
+    nodes: tuple[int, ...]
+    key: str | None = None
+
+
+class Protocol(NamedTuple):
+    """How to branch at a kind of handover.
+
+    group: the nodes that take part.
+    weight: how often it is chosen.
+    quorum: as in `FaultTiming`, if the kind decides that.
+    """
+
+    group: groups.GroupOf
+    weight: int
+    quorum: str | None = None
+
+    def timing(self, of_run: FaultTiming) -> FaultTiming:
+        """Return the run's timing, turned to this protocol's side of a migration."""
+        return replace(of_run, quorum=self.quorum or of_run.quorum)
+
+
+PROTOCOLS = {
+    HandoverKind.QUORUM_LEADER: Protocol(groups.quorum, 6, "controllers"),
+    HandoverKind.CONTROLLER: Protocol(groups.controller, 6),
+    HandoverKind.PARTITION_LEADER: Protocol(groups.replicas, 6),
+    HandoverKind.BROKER_EPOCH: Protocol(groups.controller, 3),
+    HandoverKind.GROUP_COORDINATOR: Protocol(groups.consumers, 2),
+    HandoverKind.TRANSACTION_COORDINATOR: Protocol(groups.markers, 4),
+    HandoverKind.ZOOKEEPER_LEADER: Protocol(groups.quorum, 5, "zookeepers"),
+    HandoverKind.ZOOKEEPER_SESSION: Protocol(groups.controller, 2, "zookeepers"),
+    HandoverKind.VOTER_SET: Protocol(groups.quorum, 16, "controllers"),
+    HandoverKind.MIGRATION_STEP: Protocol(groups.migration, 40),
+    HandoverKind.REBALANCE: Protocol(groups.members, 1),
+}
+_KINDS = {
+    ev.RaftState.F: HandoverKind.QUORUM_LEADER,
+    ev.ControllerClaimed.F: HandoverKind.CONTROLLER,
+    ev.LeaderStart.F: HandoverKind.PARTITION_LEADER,
+    ev.BrokerRegistration.F: HandoverKind.BROKER_EPOCH,
+    ev.BrokerRegistered.F: HandoverKind.BROKER_EPOCH,
+    ev.CoordinatorLoaded.F: HandoverKind.GROUP_COORDINATOR,
+    ev.TxnCoordinatorLoaded.F: HandoverKind.TRANSACTION_COORDINATOR,
+    ev.ZkState.F: HandoverKind.ZOOKEEPER_LEADER,
+    ev.ZkSessionExpired.F: HandoverKind.ZOOKEEPER_SESSION,
+    ev.RaftVoters.F: HandoverKind.VOTER_SET,
+    ev.MigrationStep.F: HandoverKind.MIGRATION_STEP,
+    ev.MigrationState.F: HandoverKind.MIGRATION_STEP,
+    ev.MigrationClaimed.F: HandoverKind.MIGRATION_STEP,
+    ev.GroupGeneration.F: HandoverKind.REBALANCE,
+    ev.ConsumerGroupChanged.F: HandoverKind.REBALANCE,
+}
+
+
+def handovers(events: Iterable[Event]) -> list[Handover]:
+    """Return the handovers among these events, in their order."""
+    found = []
+    holders: dict[tuple[HandoverKind, str | None], int | None] = {}
+    for event in events:
+        kind = _KINDS.get(event.f)
+        if kind is None or event.error is not None:
+            continue
+        if isinstance(event, ev.RaftState | ev.ZkState) and event.state not in ("leader", "leading"):
+            continue
+        nodes = tuple(node for node in (event.node, holders.get((kind, event.key))) if node is not None)
+        holders[kind, event.key] = event.node
+        is_creation = isinstance(event, ev.LeaderStart) and event.leader_epoch == 0
+        if not is_creation:
+            found.append(Handover(kind, event.time_us, nodes, event.key))
+    return found

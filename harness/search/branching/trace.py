@@ -1,0 +1,78 @@
+"""What the search learns from a run or a branch: its handovers, the moments around them, and its states."""
+
+from collections import Counter
+from dataclasses import dataclass
+from typing import Any
+
+from fencepost.harness.analysis.past import ROUTINE
+from fencepost.harness.analysis.states import states
+from fencepost.harness.search.branching.handovers import Handover, handovers
+from fencepost.harness.search.branching.rarity import state_ids
+from fencepost.harness.simulation.execution import Execution
+from fencepost.histories.event import OBSERVE
+from fencepost.nemesis.core.events import MESSAGES, OBSERVED, SENT
+from fencepost.nemesis.generators.continuations import Moment
+
+#: The fields of a `Moment`. Plain tuples are several times faster to build and to pickle, and few are ever used.
+_PlainMoment = tuple[int, str, int, int | None]
+
+
+@dataclass(frozen=True, slots=True)
+class Trace:
+    """A part of a run.
+
+    handovers, moments: those before the heal.
+    states: the ids of the protocol states that it reached.
+    refusals: how often each fencing check refused something.
+    """
+
+    handovers: list[Handover]
+    moments: list[_PlainMoment]
+    states: frozenset[int]
+    refusals: Counter[str]
+
+    def between(self, from_us: int, to_us: int) -> list[Moment]:
+        """Return the moments of this time, including both ends."""
+        return [Moment(*moment) for moment in self.moments if from_us <= moment[0] <= to_us]
+
+
+class Tracer:
+    """Watches a run from now on, without changing it."""
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution, self._events = execution, execution.recorder.events
+        self._first = len(self._events)
+        self._refused = Counter(execution.refusals)
+        self._sent: list[tuple[int, type, tuple[int, int]]] = []
+        self._scheduler = execution.cluster.simulation.scheduler
+        self._scheduler.tracer = self
+
+    def sent(self, connection: Any, direction: int, item: tuple[int, Any]) -> None:
+        self._sent.append((self._scheduler.now_us, type(item[1]), connection.routes[direction]))
+
+    def ran(self, entry: list[Any]) -> None:
+        """No fault can wait for a callback."""
+
+    def arrived(self, connection: Any, direction: int, item: tuple[int, Any]) -> None:
+        """An arrival follows from the sending."""
+
+    def finish(self) -> Trace:
+        """Stop watching, and return what has happened."""
+        self._scheduler.tracer = None
+        execution, cluster, events = self._execution, self._execution.cluster, self._events[self._first :]
+        heal_us = execution.phases.heal_us
+        servers = {*cluster.brokers, *cluster.controllers, *cluster.zookeepers}
+        nodes = servers.union(cluster.client_ids)
+        points = {name: SENT + name for name in MESSAGES[execution.spec.mode]}
+        moments: list[_PlainMoment] = [
+            (time_us, points[message.__name__], *route)
+            for time_us, message, route in self._sent
+            if time_us < heal_us and message.__name__ in points and nodes.issuperset(route)
+        ]
+        observed = [event for event in events if event.type == OBSERVE and event.time_us < heal_us]
+        moments += [
+            (event.time_us, OBSERVED + event.f, event.node, None)
+            for event in observed
+            if event.node in servers and event.f not in ROUTINE
+        ]
+        return Trace(handovers(observed), moments, state_ids(states(events)), execution.refusals - self._refused)

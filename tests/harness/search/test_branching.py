@@ -1,0 +1,218 @@
+"""The branching search: its handovers, its copies, what a branch may claim, and that its result repeats."""
+
+import json
+import os
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from command_line import in_process
+
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.runs.run import begin_search_run, end_search_run, run
+from fencepost.harness.runtime import forking
+from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
+from fencepost.harness.search.branching import explorer
+from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, handovers
+from fencepost.harness.search.branching.rarity import COMMON_SEEDS, LAG, MOST_LAG, Rarity, last_known_seed
+from fencepost.harness.search.branching.trace import Tracer
+from fencepost.harness.search.branching.trunk import Suspicion, Tried, Trunk
+from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.seed import simulate_seed, store_runs
+from fencepost.harness.simulation.spec import RunSpec, check_spec
+from fencepost.histories.recorder import Recorder
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault, Trigger
+
+SMALL = RunSpec(0, shape=Shape(clients=1), duration_us=3_000_000, draw_from="kill,isolate")
+
+
+def outcome_of(store: Path, branches: int, spec: RunSpec = SMALL, **more: bool) -> SeedOutcome:
+    outcome = simulate_seed(CampaignConfig(spec, 0, 1, 1, store, branches=branches, **more), 0, frozenset())
+    return replace(outcome, cpu_seconds=0)
+
+
+@pytest.fixture(scope="module")
+def branched(tmp_path_factory):
+    return outcome_of(tmp_path_factory.mktemp("store"), 6)
+
+
+def test_a_handover_has_the_successor_and_the_predecessor():
+    recorder = Recorder()
+    recorder.observe(1, "leader-start", 1, "orders-0", {}, None, {"leader_epoch": 0})
+    recorder.observe(2, "raft-state", 101, None, {"state": "candidate"}, None, {"leader_epoch": 1})
+    recorder.observe(3, "raft-state", 101, None, {"state": "leader"}, None, {"leader_epoch": 1})
+    recorder.observe(4, "broker-registration", 101, None, {}, "DUPLICATE_BROKER_REGISTRATION", {})
+    recorder.observe(5, "leader-start", 2, "orders-0", {}, None, {"leader_epoch": 1})
+    assert handovers(recorder.events) == [
+        Handover(HandoverKind.QUORUM_LEADER, 3, (101,)),
+        Handover(HandoverKind.PARTITION_LEADER, 5, (2, 1), "orders-0"),
+    ]
+    assert PROTOCOLS.keys() == set(HandoverKind)
+
+
+def test_branches_that_pass_change_neither_the_digest_nor_the_claims(branched, tmp_path):
+    plain = outcome_of(tmp_path, 0)
+    assert (branched.verdict, branched.digest, branched.claims) == ("valid", run(SMALL).digest, plain.claims)
+    assert (branched.branches.tried, plain.branches.tried) == (6, 0)
+
+
+def test_only_branches_with_rare_states_are_branched_again_and_finished(branched, tmp_path, monkeypatch):
+    assert (branched.branches.nested, branched.branches.finished) == (2, 1)
+    monkeypatch.setattr("fencepost.harness.search.branching.rarity.zlib.crc32", lambda _: 0)
+    counts = outcome_of(tmp_path, 4).branches
+    assert (counts.tried, counts.nested, counts.finished) == (4, 0, 0)
+
+
+def test_the_result_is_the_same_without_fork(branched, tmp_path, monkeypatch):
+    monkeypatch.setattr(forking, "CAN_FORK", False)
+    monkeypatch.delattr(os, "fork")
+    assert outcome_of(tmp_path, 6) == branched
+
+
+def test_a_thread_can_fork_as_in_a_dask_worker():
+    with ThreadPoolExecutor(1) as threads:
+        assert threads.submit(forking.run_in_fork, os.getppid).result() == os.getpid()
+
+
+def test_the_journal_keeps_what_the_branches_have_shown(branched):
+    read = SeedOutcome.from_data(json.loads(branched.to_json()))
+    assert (read.branches, read.states, read.refusals) == (branched.branches, branched.states, branched.refusals)
+
+
+@pytest.mark.parametrize(
+    ("mode", "kinds"), [("kraft", "all,add-controller"), ("kraft", "pause"), ("zk", "all"), ("migration", "all")]
+)
+def test_every_branch_is_a_spec_that_can_be_read(mode, kinds, monkeypatch):
+    execution = begin_search_run(replace(SMALL, mode=mode, draw_from=kinds, duration_us=6_000_000))
+    tracer, added = Tracer(execution), set()
+    execution.run_until(execution.phases.heal_us)
+    trace, spec = tracer.finish(), execution.spec
+    joining = [{"kind": "add-controller", "at": "1s", "duration": "1s"}] * 4 if "add-controller" in kinds else []
+
+    def check(_, faults, settle_us):
+        check_spec(replace(spec, workload=[], faults=[*joining, *map(Fault.to_data, faults)]), "the branch")
+        added.update(fault.kind for fault in faults)
+        return Tried(trace)
+
+    monkeypatch.setattr(Trunk, "advance", lambda *_: None)
+    monkeypatch.setattr(Trunk, "try_branch", check)
+    explorer.Explorer(spec, trace, frozenset(), run).explore(80)
+    assert added == {"pause"} if kinds == "pause" else len(added) > 10
+
+
+@pytest.fixture
+def with_power_loss(monkeypatch):
+    """Every branch makes a controller lose its power just after it has voted."""
+
+    def faults(context, *_):
+        vote = Trigger("raft.vote-granted", from_us=context.at_us)
+        return [
+            Fault("kill", 600_000, context.at_us, target="active-controller"),
+            Fault("power-loss", 1000, at_point=vote, target="here"),
+        ]
+
+    monkeypatch.setattr(explorer, "provocation", faults)
+    monkeypatch.setattr(explorer, "continuation", faults)
+    monkeypatch.setattr(explorer, "only_kinds", lambda faults, _: faults)
+
+
+def test_a_failing_branch_is_stored_replays_and_shrinks(tmp_path, monkeypatch, capsys):
+    def isolation(context, *_):
+        return [Fault("isolate", 3_000_000, context.at_us, target="active-controller")]
+
+    monkeypatch.setattr(explorer, "provocation", isolation)
+    monkeypatch.setattr(explorer, "continuation", isolation)
+    monkeypatch.setattr(explorer, "only_kinds", lambda faults, _: faults)
+    spec = replace(SMALL, bugs=("KAFKA-15489",), draw_from="reset", duration_us=5_000_000)
+    own, outcome = run(spec), outcome_of(tmp_path, 8, spec, is_remote=True)
+    assert (own.verdict, outcome.verdict, outcome.digest) == ("valid", "invalid", own.digest)
+    assert outcome.branches.failed == 1
+    assert not list(tmp_path.iterdir()), "a remote worker leaves the storing to the parent"
+    store_runs(CampaignConfig(spec, 0, 1, 1, tmp_path), outcome)
+    assert Path(outcome.run_directory, "report.html").is_file()
+    fencepost = in_process(monkeypatch, capsys)
+    assert fencepost("replay", outcome.run_directory)[0] == 0
+    shrunk = fencepost("shrink", outcome.run_directory, "--budget", "0s", "--store", tmp_path, "--jobs", 1, "--json")
+    assert json.loads(shrunk[1])["rule"] == outcome.first_rule
+
+
+@pytest.mark.usefixtures("with_power_loss")
+@pytest.mark.parametrize(
+    ("accident", "kind"), [(lambda *_: 1 / 0, GapKind.CRASH), (lambda *_: os._exit(9), GapKind.WORKER_DIED)]
+)
+def test_a_branch_that_crashes_or_dies_makes_its_seed_unknown(accident, kind, tmp_path, monkeypatch):
+    monkeypatch.setattr(SimulatedCluster, "power_off", accident)
+    outcome = outcome_of(tmp_path, 8, replace(SMALL, draw_from="reset"))
+    assert (outcome.verdict, outcome.gaps[0].kind) == ("unknown", kind)
+
+
+def test_a_suspicion_is_not_cleared_by_another_history(tmp_path, monkeypatch):
+    monkeypatch.setattr(Trunk, "try_branch", lambda *_: Tried(suspicion=Suspicion(10, "another digest")))
+    assert outcome_of(tmp_path, 1).verdict == "unknown"
+
+
+def test_a_copy_has_the_history_of_its_spec(monkeypatch):
+    spec = begin_search_run(SMALL).spec
+    fault = Fault("pause", 300_000, at_point=Trigger("sent:RaftFetchRequest", from_us=2_000_000), target="peer")
+    whole = end_search_run(begin_search_run(replace(spec, faults=[*spec.faults, fault.to_data()])), None)
+    monkeypatch.setattr("fencepost.harness.search.branching.trunk.VALID", "no verdict")
+    trunk = Trunk(spec)
+    trunk.advance(1_999_999)
+    assert trunk.try_branch([fault], None).suspicion == Suspicion(len(whole.events), whole.digest)
+
+
+def test_a_state_is_common_once_several_much_earlier_seeds_have_reached_it():
+    rarity = Rarity(0)
+    for seed in range(COMMON_SEEDS):
+        rarity.add([100, seed])
+    assert rarity.common(LAG + COMMON_SEEDS - 2) == set()
+    assert rarity.common(LAG + COMMON_SEEDS - 1) == {100}
+    assert [seed - last_known_seed(0, seed) for seed in (0, 400, 10**6)] == [LAG, 300, MOST_LAG]
+
+
+class Backwards(Pool):
+    """Ends the latest of its seeds first. A seed's digest shows what it knew."""
+
+    def run(self, items, deadline=None):
+        begun = []
+        while True:
+            while len(begun) < self.workers and not isinstance(item := next(items, NotYet()), NotYet):
+                begun.append(item)
+            if not begun:
+                return
+            _, seed, common = item = begun.pop()
+            yield TaskResult(item, SeedOutcome(seed, "valid", str(sorted(common)), states=(seed // 4,)))
+
+
+def test_a_seed_knows_the_same_with_any_number_of_workers_and_after_resuming(tmp_path):
+    def interrupt(campaign):
+        if campaign.done == 50:
+            raise KeyboardInterrupt
+
+    config = CampaignConfig(SMALL, 0, 90, 1, tmp_path, branches=8)
+    alone, many = (run_campaign(replace(config, jobs=jobs), lambda _: None, make_pool=Backwards) for jobs in (1, 40))
+    run_campaign(config, interrupt, make_pool=Backwards)
+    resumed = run_campaign(config, lambda _: None, make_pool=Backwards, resume=True)
+    assert (alone.outcomes[89].digest, resumed.resumed) == ("[0, 1, 2, 3, 4, 5]", 50)
+    assert alone.digest == many.digest == resumed.digest
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        ("--guide", "coverage", "--schedule", "schedule.json"),
+        ("--branches", 4, "--schedule", "schedule.json"),
+        ("--guide", "coverage", "--branches", 0),
+    ],
+)
+def test_options_that_contradict_each_other_are_refused(options, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    Path("schedule.json").write_text('[{"kind": "kill", "at": "2s", "duration": "1s", "target": "broker"}]')
+    code, _, error = in_process(monkeypatch, capsys)("campaign", *options)
+    assert code == 254
+    assert f"cannot be used with {options[2]}" in error
