@@ -60,7 +60,7 @@ def why_real_time(process: Process, now_ns: int) -> str | None:
         return f"{process.name} had set a timer of the kernel"
     if process.cpu_ns == process.understood_cpu_ns:
         return None
-    unbooked = [thread for thread in process.threads.values() if thread.task.due_ns <= now_ns]
+    unbooked = [thread for thread in process.threads.values() if not thread.is_booked]
     if len(unbooked) == len(process.threads) and _lacks_library(process):
         return f"{process.name} cannot use the clock (Go, a static program, or no LD_PRELOAD)"
     for thread in unbooked:
@@ -80,8 +80,8 @@ def unknown_call(thread: Thread, has_socket_timeout: bool = False) -> str | None
         is_quiet = file.startswith(_QUIET_FILES) or (file.startswith("socket:") and not has_socket_timeout)
         if is_quiet and file != _file_name(os.getpid(), 0):
             return None
-    if number == b"running" or thread.state() != ASLEEP:
-        return None
+    if number == b"running" or thread.state() != ASLEEP or thread.is_booked or thread.call() != call:
+        return None  # it is paused, or has gone on meanwhile
     return f"system call {number.decode()}" if number else "a system call that /proc hides"
 
 

@@ -19,7 +19,7 @@ from fencepost.harness.runtime.clock import Clock, Ready
 from fencepost.harness.skipping.alarms import AlarmEvent, Alarms
 from fencepost.harness.skipping.blocking import unknown_call, why_real_time
 from fencepost.harness.skipping.page import NEVER, VARIABLE, Page, Port, new_page
-from fencepost.harness.skipping.threads import RunThreads
+from fencepost.harness.skipping.threads import RunThreads, Thread
 
 #: The pause between two looks at busy threads doubles from the first to the second.
 _SHORTEST_NAP_S, _LONGEST_NAP_S = 0.00003, 0.001
@@ -29,6 +29,8 @@ _REVIEW_NS = 20_000_000
 _CONTACT_NS = 1_000_000_000
 #: The clock stands still for at most this long, so that a thread which hangs in the kernel meets the run's timeouts.
 _LONGEST_STANDSTILL_NS = 20_000_000_000
+#: A thread moves the clock by at most this much, in case it has woken another in a way that the library misses.
+_ALONE_NS = 20_000_000
 _OWN_WAIT = "Fencepost waited for a command"
 
 
@@ -171,18 +173,31 @@ class _Mover:
             now_ns = _now_ns(page)
             if next_ns <= now_ns:
                 page.floor_ns, nap_s = now_ns, _SHORTEST_NAP_S
-                for due_ns, thread in sleepers:
-                    if due_ns <= now_ns:
-                        self.threads.wake(thread, due_ns)
+                self._wake(sleepers, now_ns, min(end_ns, alarm_ns) if is_idle and not ready else 0)
                 if alarm_ns <= now_ns:
                     self._alarms.ring(now_ns)
             if ready or end_ns <= now_ns:
+                page.alone_until_ns = 0
                 return ready
             if self._reason is None and nap_s < _LONGEST_NAP_S:
                 time.sleep(nap_s)  # a selector counts in milliseconds
                 nap_s *= 2
             else:
                 selector.select(_LONGEST_NAP_S)
+
+    def _wake(self, sleepers: list[tuple[int, Thread]], now_ns: int, quiet_until_ns: int) -> None:
+        """Wake the programs' threads that are due.
+
+        quiet_until_ns: if all threads sleep, until when those of Fencepost do; otherwise 0.
+        """
+        due = [(due_ns, thread) for due_ns, thread in sleepers if due_ns <= now_ns]
+        self._page.alone_until_ns = 0
+        if len(due) == 1:
+            others_ns = [due_ns for due_ns, _ in sleepers if due_ns > now_ns]
+            self._page.alone_tid = due[0][1].tid
+            self._page.alone_until_ns = min(quiet_until_ns, now_ns + _ALONE_NS, *others_ns)
+        for due_ns, thread in due:
+            self.threads.wake(thread, due_ns)
 
     def _account(self) -> int:
         """Return for how long the programs have worked since the last look."""
@@ -246,5 +261,6 @@ class _Mover:
     def _set_reason(self, reason: str | None) -> None:
         if (reason is None) != (self._reason is None):
             now_ns = self._page.floor_ns = _now_ns(self._page)
+            self._page.alone_until_ns = 0
             self._page.lead_ns = NEVER if reason is None else now_ns - time.monotonic_ns()
         self._reason = reason

@@ -48,12 +48,14 @@ class Page(ctypes.Structure):
     lead_ns: while it runs at the real rate, how far it is ahead of the machine's clock; otherwise NEVER.
     epoch_ns: the wall clock minus the monotonic one.
     contact_ns: when a program last wrote to another server, or read from one.
+    alone_until_ns, alone_tid: up to this time, this thread may move the clock itself; see `native/alone.c`.
     ports: a `Port` for each number.
     tasks: a `Task` for each id.
     """
 
     _fields_ = (
         *((name, ctypes.c_int64) for name in ("floor_ns", "latest_ns", "lead_ns", "epoch_ns", "contact_ns")),
+        *((name, ctypes.c_int64) for name in ("alone_until_ns", "alone_tid")),
         ("ports", ctypes.c_uint8 * (1 << 16)),
         ("tasks", Task * _MOST_TASKS),
     )

@@ -51,6 +51,11 @@ class Thread:
         self._stat = os.open(f"/proc/{pid}/task/{tid}/stat", os.O_RDONLY)
         self._call: int | None = None
 
+    @property
+    def is_booked(self) -> bool:
+        """Whether it is in a wait of the library, and yet to be woken."""
+        return self.task.due_ns not in (0, self.woken_for_ns)
+
     def state(self) -> bytes:
         """Return the letter of its state."""
         try:

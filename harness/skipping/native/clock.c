@@ -19,7 +19,7 @@ struct page *page;
 void *find_original(const char *name) {
 #ifdef __x86_64__
     /* dlsym may return the version for the condition variables of glibc 2.2. */
-    if (!strcmp(name, "pthread_cond_timedwait")) return dlvsym(RTLD_NEXT, name, "GLIBC_2.3.2");
+    if (strstr(name, "pthread_cond_") && !strstr(name, "clockwait")) return dlvsym(RTLD_NEXT, name, "GLIBC_2.3.2");
 #endif
     return dlsym(RTLD_NEXT, name);
 }
@@ -76,7 +76,7 @@ bool is_joined(void) {
 }
 
 __attribute__((constructor)) static void start(void) {
-    if (is_joined()) pthread_atfork(NULL, NULL, begin_process);
+    if (is_joined()) pthread_atfork(end_alone, NULL, begin_process);
 }
 
 /* Some programs reset every signal at their start. Ours must keep its handler. */
@@ -100,6 +100,11 @@ bool is_shared(clockid_t clock) {
 }
 
 bool is_valid(Time time) { return time && time->tv_sec >= 0 && time->tv_nsec >= 0 && time->tv_nsec < SECOND_NS; }
+
+void raise_to(_Atomic int64_t *value, int64_t least) {
+    int64_t known = *value;
+    while (known < least && !atomic_compare_exchange_weak(value, &known, least)) continue;
+}
 
 static int64_t plus(int64_t base_ns, Time time) {
     return time->tv_sec > NEVER / SECOND_NS / 2 ? NEVER : base_ns + time->tv_sec * SECOND_NS + time->tv_nsec;

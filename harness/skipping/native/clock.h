@@ -24,7 +24,7 @@ struct task {
 };
 
 struct page {
-    _Atomic int64_t floor_ns, latest_ns, lead_ns, epoch_ns, contact_ns;
+    _Atomic int64_t floor_ns, latest_ns, lead_ns, epoch_ns, contact_ns, alone_until_ns, alone_tid;
     _Atomic uint8_t ports[1 << 16];
     struct task tasks[MOST_TASKS];
 };
@@ -48,6 +48,11 @@ int64_t at(clockid_t clock, Time time);
 clockid_t clock_near(Time time);
 struct timespec left_until(int64_t due_ns);
 bool is_valid(Time time);
+void raise_to(_Atomic int64_t *value, int64_t least);
+
+bool is_alone_until(int64_t due_ns);
+void jump_to(int64_t due_ns);
+void end_alone(void);
 
 void on_wake_signal(int number);
 void reset_marks(void);

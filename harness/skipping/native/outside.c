@@ -27,6 +27,7 @@ static void count(enum mark mark, int change) {
 
 /* Without a place (-1), the mark stays for good. A child of vfork shares our memory, but not our descriptors. */
 static void set_mark(int place, enum mark mark) {
+    end_alone();
     if (!page || (place >= 0 && marks[place] == mark) || getpid() != pid) return;
     count(mark, 1);
     if (place >= 0) count(atomic_exchange(&marks[place], mark), -1);
@@ -47,9 +48,7 @@ static void note_timer(int place, const struct itimerspec *timer) {
     set_mark(place, is_set(&timer->it_value) ? ARMED : PLAIN);
     if (!is_set(&timer->it_value)) return;
     int64_t end_ns = is_set(&timer->it_interval) ? NEVER : after(&timer->it_value);
-    _Atomic int64_t *last_ns = &page->tasks[pid].timers_end_ns;
-    int64_t known_ns = *last_ns;
-    while (known_ns < end_ns && !atomic_compare_exchange_weak(last_ns, &known_ns, end_ns)) continue;
+    raise_to(&page->tasks[pid].timers_end_ns, end_ns);
 }
 
 static void note_alarm(void) {
@@ -158,6 +157,7 @@ int listen(int file, int backlog) {
 }
 
 static void note_contact(int file, enum mark mark) {
+    end_alone();
     if (!page || place_of(file) < 0 || (marks[file] != ASKED && marks[file] != ANSWERED)) return;
     page->contact_ns = now_ns();
     page->tasks[pid].asked_port = ports[file];

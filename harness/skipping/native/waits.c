@@ -103,6 +103,11 @@ int __ppoll_chk(struct pollfd *files, nfds_t count, Time timeout, const sigset_t
 }
 
 static int epoll_until(int64_t due_ns, int file, struct epoll_event *events, int count, const sigset_t *mask) {
+    if (is_alone_until(due_ns)) {
+        int ready = REAL(epoll_pwait)(file, events, count, 0, mask);
+        if (!ready) jump_to(due_ns);
+        return ready;
+    }
     return POLL(due_ns, mask, REAL(epoll_pwait)(file, events, count, own.limit.tv_sec ? -1 : 0, &during));
 }
 
@@ -270,6 +275,7 @@ __attribute__((no_sanitize("address"))) long syscall(long number, ...) {
     va_start(given, number);
     for (int i = 0; i < 6; i++) a[i] = va_arg(given, long);
     va_end(given);
+    end_alone();
     switch (page ? number : -1) {
     case SYS_futex:
         return futex(a);

@@ -86,8 +86,8 @@ def build(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 
 @pytest.mark.parametrize("way", SKIPPED)
 def test_a_known_wait_is_skipped(program: str, build: dict[str, str], way: str) -> None:
-    ran = run([program, way, 60_000], **build)
-    assert 60_000 <= int(ran.output) < 60_100
+    ran = run([program, way, 10_000], **build)
+    assert 10_000 <= int(ran.output) < 10_100
     assert not ran.reasons
 
 

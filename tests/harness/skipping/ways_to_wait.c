@@ -41,6 +41,11 @@ static void *hold(void *unused) {
     for (;;) sleep(100000);
 }
 
+static void *sleep_once(void *unused) {
+    usleep(ms * 1000);
+    return NULL;
+}
+
 static void *interrupt(void *thread) {
     usleep(ms * 1000);
     pthread_kill((pthread_t)thread, SIGALRM);
@@ -141,6 +146,10 @@ static void wait_in(const char *way) {
         struct futex_waitv one = {.uaddr = (long)&word, .flags = FUTEX_32};
         FAILS(offered(syscall(SYS_futex_waitv, &one, 1, 0, &steady, CLOCK_MONOTONIC)), ETIMEDOUT))
 #endif
+    WAY("in steps of 1 ms, until a thread has ended",
+        pthread_t other;
+        pthread_create(&other, NULL, sleep_once, NULL);
+        while (pthread_tryjoin_np(other, NULL)) epoll_wait(epoll, &event, 1, 1))
     WAY("for a child", if (!fork()) _exit(usleep(ms * 1000)); wait(NULL))
     WAY("for a socket", if (!fork()) _exit(usleep(ms * 1000)); close(pair[1]); assert(!read(pair[0], bytes, 1)))
     WAY("with all signals blocked", sigprocmask(SIG_BLOCK, &all, NULL); FAILS(sem_timedwait(&semaphore, &wall), ETIMEDOUT))
