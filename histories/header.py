@@ -135,6 +135,8 @@ class Header(_TypedObject):
     #: `kafka` or `zookeeper`; None for a simulation.
     target: str | None = None
     release: str = ""
+    #: The release to which the run was to upgrade the cluster.
+    upgrade_to: str | None = None
     #: `plain` or `transactions`.
     workload: str | None = None
     consumer_properties: Mapping[str, str] = _NOTHING

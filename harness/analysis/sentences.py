@@ -78,6 +78,8 @@ _SENTENCES = {
     "broker-registered": "{who} is registered with broker epoch {broker_epoch}",
     "broker-state": "{who} is {state}",
     "stale-request": "{who} received {request} with stale epochs ({epochs})",
+    "upgrade-phase": "the upgrade entered its phase {phase}",
+    "upgrade-restart": "{who} was shut down to start with Kafka {release}",
     "broker-polled": "{who} answered a request for metadata",
     "broker-polled refused": "{who} did not answer a request for metadata",
     "leader-seen": "{who} was reported as the leader of {key} (leader epoch {leader_epoch}, ISR {isr}) by {told_by}",

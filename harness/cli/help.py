@@ -14,10 +14,10 @@ _PURPOSES = {
     "What is checked": "pipeline key expect input-ids output-ids verify allow recover-within strict must-survive "
     "must-stay-writable assume migration topics partitions model models level initial option engine",
     "Faults": "schedule faults seed duration bug flaw control",
-    "Many runs": "runs seeds first until-failure jobs dask branches guide resume keep shrink",
+    "Many runs": "runs seeds first until-failure jobs dask branches guide resume resume-campaign keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers nodes combined first-broker-id profile kafka-version "
-    "kafka-home zookeeper-version zookeeper-home",
+    "kafka-home upgrade-to zookeeper-version zookeeper-home",
     "The cluster's settings": "cluster-file server-properties env-file broker-property topic-config "
     "zookeeper-properties",
     "Clients and their settings": "clients workload rate transaction-version producer-properties producer-property "

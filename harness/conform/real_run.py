@@ -80,6 +80,8 @@ def read_real_run(run_directory: Path) -> RealRun:
         raise InputError(
             f"{run_directory}: a run on an existing cluster; its settings are not known, so the model cannot repeat it"
         )
+    if header.upgrade_to is not None:
+        raise InputError(f"{run_directory}: the model has no upgrades; give a run without --upgrade-to")
     if header.has_transactions or header.consumer_properties:
         raise InputError(
             f"{run_directory}: its clients were librdkafka's, and the model's follow Java's; give a run "

@@ -36,6 +36,7 @@ class SeedOutcome:
     unstored: why the run or its report could not be stored, or None.
     spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
     result, branch: the seed's run and its failed branch, until they are stored. The parent stores for a remote worker.
+    replay: the command that repeats the stored run, if that is not `fencepost replay`.
     details: further lines about its violations.
     extra: JSON data of the campaign's subject.
     wall_seconds: how long a run in real time took.
@@ -63,6 +64,7 @@ class SeedOutcome:
     details: list[Detail] = field(default_factory=list)
     extra: dict[str, Any] = field(default_factory=dict)
     wall_seconds: float = 0.0
+    replay: str | None = None
     claims: list[Claim] = field(default_factory=list)
     branches: BranchCounts = field(default_factory=BranchCounts)
     refusals: Counter[str] = field(default_factory=Counter)

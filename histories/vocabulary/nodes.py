@@ -151,6 +151,18 @@ class BrokerPolled(Observation, f="broker-polled", section=Section.REAL_CLUSTERS
     """
 
 
+class UpgradePhase(Declared, f="upgrade-phase", section=Section.REAL_CLUSTERS):
+    """A phase of an upgrade began. In `protocol`, ZooKeeper-mode brokers restart with the new protocol version."""
+
+    phase: Literal["before", "controllers", "brokers", "protocol", "metadata", "features", "after"]
+
+
+class UpgradeRestart(Observation, f="upgrade-restart", section=Section.REAL_CLUSTERS):
+    """The operator began to shut the node down, to start it with this release."""
+
+    release: str
+
+
 class StaleRequest(Observation, f="stale-request", section=Section.REAL_CLUSTERS, key="partition"):
     """Fencepost sent the node a request with old epochs.
 

@@ -41,7 +41,7 @@ class Exits(BaseChecker):
     rules = (UNEXPLAINED_EXIT,)
     due = MappingProxyType({UNEXPLAINED_EXIT: ev.NodeStopped})
     targets = (Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
-    consumes = frozenset({ev.NodeStarted.F})  # through the timeline
+    consumes = frozenset({ev.NodeStarted.F, ev.UpgradeRestart.F})  # through the timeline
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
@@ -70,7 +70,10 @@ class Exits(BaseChecker):
 
     def _was_requested(self, stop: ev.NodeStopped, started_us: int) -> bool:
         """Earlier releases recorded no exit code, so its absence does not prove a request."""
-        return stop.exit_code is None and any(
+        if stop.exit_code is not None:
+            return False
+        restart = self.state.timeline.last(stop.index, ev.UpgradeRestart, node=stop.node)
+        return (restart is not None and started_us <= restart.time_us) or any(
             stop.node in fault.nodes
             and has_trait(fault.f, _STOPS)
             and (started_us <= fault.time_us or stop.time_us <= fault.time_us + fault.duration_us)

@@ -143,7 +143,7 @@ def add_verdict(
         output.add_unchecked(screen, verdict, conclusion.claims)
 
 
-def add_last_details(screen: Screen, campaign: Campaign) -> None:
+def add_last_details(screen: Screen, campaign: Campaign, resume_flag: str = "--resume") -> None:
     """Add the skipped faults, the digest, and what has cut the campaign short."""
     # Those of the user's own schedule may be the reason for UNKNOWN.
     is_reason = campaign.config.spec.faults is not None and campaign.verdict == "unknown"
@@ -159,7 +159,7 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
             words, style="yellow" if campaign.interrupted else "", rank=Rank.VERBOSE if is_as_asked else Rank.ALWAYS
         )
     if campaign.can_resume:
-        screen.heading("To continue, repeat the command with --resume.")
+        screen.heading(f"To continue, repeat the command with {resume_flag}.")
 
 
 def failure_of(campaign: Campaign, outcome: SeedOutcome) -> Failure:
@@ -263,7 +263,7 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
 def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     """Return the command that repeats a seed: `replay` if it was stored, otherwise `run` or the campaign itself."""
     if outcome.run_directory is not None:
-        return output.replay_line(outcome.run_directory)
+        return outcome.replay or output.replay_line(outcome.run_directory)
     if (outcome.branches.tried and outcome.verdict != "valid") or campaign.config.subject:  # `run` has other faults
         return typed_command()
     spec = campaign.config.spec

@@ -95,7 +95,9 @@ def campaign_config(spec: "RunSpec", seeds: int | None, options: dict[str, Any],
     return CampaignConfig(spec, seeds=seeds or UNLIMITED, time_limit_s=limit_s, **same, **more)
 
 
-def run_with_progress(config: "CampaignConfig", junit: Path | None, options: dict[str, Any]) -> "Campaign":
+def run_with_progress(
+    config: "CampaignConfig", junit: Path | None, options: dict[str, Any], resume_flag: str = "--resume"
+) -> "Campaign":
     """Run a campaign as --dask and --resume say. Raises FencepostError if it ends before its first result."""
     from fencepost.harness.cli.commands.campaign_output import progress_callback
     from fencepost.harness.search.campaign import run_campaign
@@ -110,7 +112,7 @@ def run_with_progress(config: "CampaignConfig", junit: Path | None, options: dic
         raise FencepostError("interrupted before the first seed was done")
     if options["resume"] and not done.resumed:
         remark(
-            f"--resume: {config.store} had no interrupted campaign with these options and this version of "
+            f"{resume_flag}: {config.store} had no interrupted campaign with these options and this version of "
             "Fencepost, so all seeds were run"
         )
     return done

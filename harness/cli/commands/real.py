@@ -19,13 +19,13 @@ from fencepost.harness.cli.options import (
     declared,
     typed_parameters,
 )
-from fencepost.harness.cli.values import PATH, IntRange, Text
+from fencepost.harness.cli.values import FLAG, PATH, IntRange, Text
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.real.run.cluster import RealCluster
-    from fencepost.harness.real.run.course import Target
+    from fencepost.harness.real.run.course import Request, Target
     from fencepost.harness.real.run.spec import RealRunSpec
     from fencepost.harness.terminal.screen import Screen
 
@@ -40,6 +40,17 @@ REAL_RUN = (
     shared.FAULTS,
     shared.SCHEDULE,
     *shared.VERDICT,
+)
+#: The options of a campaign. The first three ask for one.
+REAL_CAMPAIGN = (
+    Option("--runs", IntRange(1, 10), "Run a campaign of this many seeds, from --seed on."),
+    shared.TIME_LIMIT,
+    shared.UNTIL_FAILURE,
+    Option("--resume-campaign", FLAG, "Continue the interrupted campaign with these options in the store."),
+    Option("--jobs", IntRange(1, 2), "Number of clusters at a time. Each needs about two CPUs.", default=1),
+    shared.KEEP,
+    shared.SHRINK,
+    shared.BUDGET.here(default="10m"),
 )
 
 
@@ -101,24 +112,32 @@ def require_packages(*packages: str) -> None:
             raise InputError(f"this command needs {package}, which is not installed; pip install 'fencepost[real]'")
 
 
-def run_and_report(target: "Target", options: dict[str, Any]) -> int:
-    """Run the test, store it and print the verdict. Return the exit code.
-
-    options: those of `REAL_RUN`.
-    """
-    from fencepost.harness.real.run.course import real_run, requested
+def request_of(options: dict[str, Any]) -> "Request":
+    """Return what the options of `REAL_RUN` ask of a run. Raises InputError."""
+    from fencepost.harness.real.run.course import requested
     from fencepost.harness.runs.store import check_store
     from fencepost.harness.schedules.schedule_file import given_schedule
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import case_of, remove_junit, write_junit
-    from fencepost.harness.terminal.screen import Screen
 
     check_store(options["store"])
     if options["schedule"] is not None and options["faults"] != "all":
         raise InputError("--faults: cannot be used with --schedule, which lists all faults; use one of them")
     schedule = options["schedule"] and given_schedule(options["schedule"])
     request = requested(schedule, options["seed"], options["duration"])
-    request = request._replace(selection=options["faults"], excuses=not options["no_excuses"])
+    return request._replace(selection=options["faults"], excuses=not options["no_excuses"])
+
+
+def run_and_report(target: "Target", options: dict[str, Any]) -> int:
+    """Run the test, store it and print the verdict. Return the exit code.
+
+    options: those of `REAL_RUN`.
+    """
+    from fencepost.harness.real.run.course import real_run
+    from fencepost.harness.real.run.phases import phases_in
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import case_of, remove_junit, write_junit
+    from fencepost.harness.terminal.screen import Screen
+
+    request = request_of(options)
     remove_junit(options["junit"])
     setup, began = Screen(verbose=options["verbose"]), time.monotonic()
     with real_run(target, request, options["store"], partial(_add_setup, setup, target)) as (result, data):
@@ -126,6 +145,9 @@ def run_and_report(target: "Target", options: dict[str, Any]) -> int:
         if options["as_json"]:
             output.print_json(data)
         else:
+            if result.header.upgrade_to is not None:
+                path = f"Kafka {result.header.release} to {result.header.upgrade_to}"
+                setup.listed("upgrade", [path, *(phase.words for phase in phases_in(result.events))], hang=2)
             output.print_run(result, data, options["verbose"], setup=setup)
     case = case_of(result.spec.name, data, data["replay"], time.monotonic() - began)
     write_junit(options["junit"], "real", lambda: [case])
@@ -135,7 +157,7 @@ def run_and_report(target: "Target", options: dict[str, Any]) -> int:
 def stored_setup() -> dict[str, Any]:
     """Return the options that describe the target and differ from their defaults, by their flags' names."""
     context, setup = click.get_current_context(), dict[str, Any]()
-    of_run = {option.name for option in REAL_RUN} - {shared.STRICT.name}
+    of_run = {option.name for option in (*REAL_RUN, *REAL_CAMPAIGN)} - {shared.STRICT.name}
     for option in typed_parameters(context.params.keys() - of_run):
         name, value = option.opts[0].removeprefix("--").replace("-", "_"), context.params[str(option.name)]
         name = "scenario" if name == "flaw" else name  # as stored runs have it

@@ -1,14 +1,24 @@
 """`fencepost real kafka`: test a Kafka cluster that Fencepost starts, or an existing one."""
 
 import os
+import re
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.commands.real import COMMANDS, REAL_RUN, require_packages, run_and_report, stored_setup
+from fencepost.harness.cli.commands.real import (
+    COMMANDS,
+    REAL_CAMPAIGN,
+    REAL_RUN,
+    request_of,
+    require_packages,
+    run_and_report,
+    stored_setup,
+)
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -22,6 +32,7 @@ from fencepost.histories.errors import InputError
 if TYPE_CHECKING:
     from fencepost.harness.cli.configuration_files import Configuration
     from fencepost.harness.real.kafka.clients.choice import ClientChoice
+    from fencepost.harness.real.run.course import Target
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
@@ -41,7 +52,12 @@ _MANAGED = (
         "{kraft}; on ZooKeeper {zk}".format(**_RELEASES),
     ),
     Option("--kafka-home", PATH, "Use this unpacked distribution or built source tree.", "KAFKA_HOME"),
+    Option(
+        "--upgrade-to", Text("VERSION"), "Upgrade the running cluster to this release, or to the build in a folder."
+    ),
 )
+#: The default fault period of an upgrade is this long for each restart, and twice more.
+_UPGRADE_STEP_US = 30_000_000
 
 
 @click.command(
@@ -66,12 +82,14 @@ _MANAGED = (
 @Option("--start", Text("COMMAND"), "Your command that starts a broker again.")
 @Option("--pause", Text("COMMAND"), "Your command that pauses a broker, such as 'docker pause kafka-{node}'.")
 @Option("--resume", Text("COMMAND"), "Your command that resumes a paused broker.")
-@declared(*REAL_RUN)
+@declared(*REAL_RUN, *REAL_CAMPAIGN)
 def kafka(**options: Any) -> int:
     """Test a real Kafka cluster under faults.
 
     \b
     fencepost real kafka --duration 2m
+    fencepost real kafka --runs 10 --until-failure
+    fencepost real kafka --kafka-version 3.9.1 --upgrade-to 4.4.0
     fencepost real kafka --workload transactions
     fencepost real kafka --mode zk --faults kill,isolate
     fencepost real kafka --bootstrap-server localhost:9092
@@ -83,10 +101,18 @@ def kafka(**options: Any) -> int:
     if options["scenario"] is not None:
         return _run_scenario(options)
     refuse(["control"], "use it with --flaw")
-    return _test_managed(options) if options["bootstrap_server"] is None else _test_existing(options)
+    is_campaign = options["until_failure"] or (options["runs"], options["time_limit"]) != (None, None)
+    if not is_campaign:
+        refuse([option.name for option in REAL_CAMPAIGN], "use it with --runs or --time-limit")
+    make_target = _managed(options) if options["bootstrap_server"] is None else _existing(options)
+    if not is_campaign:
+        return run_and_report(make_target(), options)
+    from fencepost.harness.cli.commands.real_campaign import run_and_print
+
+    return run_and_print(make_target, request_of(options), options)
 
 
-def _test_managed(options: dict[str, Any]) -> int:
+def _managed(options: dict[str, Any]) -> "partial[Any]":
     from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, shape_of
     from fencepost.harness.real.java.class_paths import is_before, release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
@@ -115,7 +141,13 @@ def _test_managed(options: dict[str, Any]) -> int:
         raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; use 3.9 or older")
     choice.check_brokers(not is_old)
     setup = stored_setup() | ({"mode": mode} if mode == "zk" else {})  # the stored schedule names no mode
-    target = KafkaTarget(
+    upgrade = options["upgrade_to"] and _upgrade(options["upgrade_to"], mode, class_path)
+    if upgrade and schedule is None and options["duration"] is None:
+        restarts = 2 * shape.brokers if mode == "zk" else len({*shape.broker_ids(), *shape.controller_ids()})
+        options["duration"] = (restarts + 2) * _UPGRADE_STEP_US
+    return partial(
+        KafkaTarget,
+        upgrade=upgrade,
         mode=mode,
         shape=shape,
         class_path=class_path,
@@ -126,7 +158,22 @@ def _test_managed(options: dict[str, Any]) -> int:
         setup=setup,
         choice=choice,
     )
-    return run_and_report(target, options)
+
+
+def _upgrade(given: str, mode: str, class_path: str) -> str:
+    """Return the class path for --upgrade-to. Raises InputError if Kafka does not support that upgrade."""
+    from fencepost.harness.real.java.class_paths import class_path_in, release_of
+    from fencepost.harness.real.java.distributions import kafka_class_path
+    from fencepost.harness.real.kafka.managed.upgrade_paths import why_unsupported
+
+    built = class_path_in(Path(given)) if Path(given).is_dir() else None
+    if built is None and not re.fullmatch(r"\d+\.\d+\.\d[\w.-]*", given):
+        raise InputError(f"--upgrade-to {given}: neither a release such as {_RELEASES[mode]}, nor a folder")
+    if why := why_unsupported(mode, release_of(class_path), given if built is None else release_of(built)):
+        raise InputError(f"--upgrade-to {given}: {why}")
+    if (upgrade := built or kafka_class_path(version=given)) == class_path:
+        raise InputError(f"--upgrade-to {given}: the cluster begins with that; name the older one with --kafka-version")
+    return upgrade
 
 
 def _mode_of_release(options: dict[str, Any]) -> str | None:
@@ -145,30 +192,37 @@ def _mode_of_release(options: dict[str, Any]) -> str | None:
     return mode or ("zk" if is_before(release, "3.3") else None)
 
 
-def _test_existing(options: dict[str, Any]) -> int:
+def _existing(options: dict[str, Any]) -> "partial[Any]":
     from fencepost.harness.cli.configuration_files import read_configuration
-    from fencepost.harness.cluster_files.command_config import read_command_config
     from fencepost.harness.cluster_files.description import Description
     from fencepost.harness.real.kafka.connection.bootstrap import addresses
-    from fencepost.harness.real.kafka.existing.cluster import ExistingTarget
-    from fencepost.harness.real.kafka.existing.commands import Commands
 
     refuse([option.name for option in _MANAGED], "cannot be used with --bootstrap-server, which starts no servers")
-    commands = Commands({name: options[name] for name in COMMANDS if options[name] is not None})
-    security = {} if options["command_config"] is None else read_command_config(options["command_config"])
+    refuse(["jobs"], "cannot be used with --bootstrap-server, because the faults of one run would hit the others")
     producer, choice = _clients(options, read_configuration(options, Description(), "kraft"))
     servers, clients, rate = addresses(options["bootstrap_server"]), options["clients"], options["rate"]
-    target = ExistingTarget(
+    return partial(
+        _existing_target,
         bootstrap=servers,
-        security=security,
-        commands=commands,
+        command_config=options["command_config"],
+        commands={name: options[name] for name in COMMANDS if options[name] is not None},
         clients=clients,
         producer=producer,
         per_second=rate,
         setup=stored_setup(),
         choice=choice,
     )
-    return run_and_report(target, options)
+
+
+def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> "Target":
+    """Read the security settings in the process of the run, because they do not pickle."""
+    from fencepost.harness.cluster_files.command_config import read_command_config
+    from fencepost.harness.real.kafka.existing.cluster import ExistingTarget
+    from fencepost.harness.real.kafka.existing.commands import Commands
+
+    own = Commands(commands)
+    security = {} if command_config is None else read_command_config(command_config)
+    return ExistingTarget(security=security, commands=own, **others)
 
 
 def _run_scenario(options: dict[str, Any]) -> int:

@@ -12,10 +12,17 @@ from fencepost.nemesis.core.faults import Fault
 
 #: Time for a broker to start and for clients to write again, so that the next fault has new records to lose.
 _REST_US = 6_000_000
+#: An upgrade goes on only while the cluster is healthy.
+_UPGRADE_REST_US = 15_000_000
 
 
 def random_kafka_schedule(
-    seed: int, duration_us: int, kinds: Sequence[str], config: EffectiveConfig, on_zookeeper: bool
+    seed: int,
+    duration_us: int,
+    kinds: Sequence[str],
+    config: EffectiveConfig,
+    on_zookeeper: bool,
+    is_upgrade: bool = False,
 ) -> list[Fault]:
     """Return a schedule with these kinds of fault; it is empty if there are none."""
     kafka = config.kafka
@@ -30,4 +37,4 @@ def random_kafka_schedule(
         partitions=(*partitions, f"{OFFSETS_TOPIC}-0"),
         quorum="zookeepers" if on_zookeeper else "controllers",
     )
-    return random_schedule(seed, timing, kinds, _REST_US) if kinds else []
+    return random_schedule(seed, timing, kinds, _UPGRADE_REST_US if is_upgrade else _REST_US) if kinds else []

@@ -69,7 +69,8 @@ class RealCluster:
         self._links = None if sandbox.link_control is None else Links(sandbox.link_control)
         #: The nodes that run according to the history -> how often each was started.
         self._running: dict[int, int] = {}
-        self._starts: Counter[int] = Counter()
+        #: How often each server was started.
+        self.starts: Counter[int] = Counter()
         self._restarts: Counter[int] = Counter()
         #: The nodes whose current process has got SIGTERM.
         self._terminated: set[int] = set()
@@ -232,16 +233,16 @@ class RealCluster:
             self.record_exits()
             self._terminated.discard(node_id)
             self.host(node_id).start(self.command(node_id))
-            self._starts[node_id] += 1
-            self._running[node_id] = self._starts[node_id]
-            self.observe("node-started", node_id, epochs={"incarnation": self._starts[node_id]})
+            self.starts[node_id] += 1
+            self._running[node_id] = self.starts[node_id]
+            self.observe("node-started", node_id, epochs={"incarnation": self.starts[node_id]})
 
     def restart_exited(self, outside: Sequence[int]) -> None:
         """Start the servers that have exited, as a supervisor would.
 
         outside: those that must stay down.
         """
-        for node_id in self._starts:
+        for node_id in self.starts:
             if node_id not in outside and not self.is_running(node_id) and self._restarts[node_id] < _RESTARTS:
                 self._restarts[node_id] += 1
                 self.start_node(node_id)

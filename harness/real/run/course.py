@@ -2,13 +2,15 @@
 
 import shlex
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, execute, store_logs
+from fencepost.harness.real.run.phases import phases_in
 from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.harness.real.run.schedule import kinds_for
 from fencepost.harness.real.run.spec import RealRunSpec
@@ -16,6 +18,7 @@ from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.real.system.signals import deferred, interruptible
 from fencepost.harness.report.writing import report_failure
 from fencepost.harness.runs.run import report, store_run
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, check_duration, check_faults
 from fencepost.harness.terminal.output import warn_unstored
@@ -75,6 +78,7 @@ class Request(NamedTuple):
     """What the user asks of a run.
 
     faults: those of a schedule, or None to generate the kinds of `selection`.
+    is_one_of_many: it belongs to a campaign, which shows the progress, and needs each named kind only in some run.
     """
 
     seed: int
@@ -82,6 +86,7 @@ class Request(NamedTuple):
     faults: list[dict[str, Any]] | None
     selection: str = "all"
     excuses: bool = True
+    is_one_of_many: bool = False
 
 
 def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int | None) -> Request:
@@ -108,11 +113,17 @@ def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int
 
 @contextmanager
 def real_run(
-    target: Target, request: Request, store: Path, announce: Callable[[RealCluster, RealRunSpec], None]
+    target: Target,
+    request: Request,
+    store: Path,
+    announce: Callable[[RealCluster, RealRunSpec], None] = lambda *_: None,
+    stored_name: Callable[[RealRunResult], str | None] = lambda result: result.spec.name,
 ) -> Iterator[tuple[RealRunResult, dict[str, Any]]]:
     """Run the test and store it. Yield its result and its report. The process enters its own namespaces here.
 
-    announce: is called before the servers start. Raises InputError if the run cannot start.
+    announce: is called before the servers start.
+    stored_name: returns the name of the run in the store, or None if it is not to be stored.
+    Raises InputError if the run cannot start.
     Ctrl-C, SIGTERM and SIGHUP end the run early: the cluster is cleaned up, and the history so far is checked.
     """
     left: list[str] = []
@@ -130,7 +141,7 @@ def real_run(
             faults = [fault.to_data() for fault in target.generate_schedule(seed, duration_us, kinds)]
         spec = RealRunSpec(target.name, target.mode, target.nodes, seed, duration_us, faults, target.setup)
         announce(cluster, spec)
-        with Progress() as watch:
+        with nullcontext(NO_PROGRESS) if request.is_one_of_many else Progress() as watch:
             clients = target.clients(cluster, spec)
             watch.begin("starting the servers")
             _start(cluster, clients, target.secrets)
@@ -140,10 +151,10 @@ def real_run(
                 finally:
                     watch.begin("cleaning up")
                     left += cluster.clean_up()
-            named = named_kinds(request.selection) if request.faults is None else []
+            named = named_kinds(request.selection) if request.faults is None and not request.is_one_of_many else []
             header = target.header(cluster).updated(Header(excuses=request.excuses, named_faults=named))
             result = check_run(cluster, spec, header, watch)
-        data = {**_stored(target, cluster, result, store), "left_behind": left}
+        data = {**_stored(target, cluster, result, store, stored_name(result)), "left_behind": left}
         yield result, data
     warn_unstored([data["unstored"], "interrupted" if interrupted.is_set() else None])
 
@@ -159,11 +170,16 @@ def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> No
         host.disk.mark_synced()
 
 
-def _stored(target: Target, cluster: RealCluster, result: RealRunResult, store: Path) -> dict[str, Any]:
+def _stored(
+    target: Target, cluster: RealCluster, result: RealRunResult, store: Path, name: str | None
+) -> dict[str, Any]:
     """Store the run with the servers' logs, and an HTML report if it failed. Return its report as plain data."""
     data = report(result) | {"figures": target.figures(result.header, result.events), "run_directory": None}
+    data |= {"phases": list(map(asdict, phases_in(result.events))), "unstored": None}
+    if name is None:
+        return data
     try:
-        data["run_directory"] = str(store_run(result, store))
+        data["run_directory"] = str(store_run(result, store, name=name))
         data["replay"] = result.spec.replay_command + (
             "" if result.spec.is_scenario else f" {shlex.quote(data['run_directory'])}"
         )

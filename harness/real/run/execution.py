@@ -1,5 +1,6 @@
 """One run on real servers: clients work while faults are injected, the cluster recovers, and the history is checked."""
 
+import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -76,6 +77,15 @@ class Script(Protocol):
         """Take the nemesis and the function that heals. Both may be used only in callbacks of the clock."""
 
 
+@runtime_checkable
+class Prolonging(Protocol):
+    """Clients whose work can outlast the faults."""
+
+    @property
+    def delays_heal(self) -> bool:
+        """Whether the recovery cannot begin yet. That must end by itself."""
+
+
 def execute(
     cluster: RealCluster,
     clients: Clients,
@@ -102,6 +112,15 @@ def execute(
             injector.heal(recovery_us)
         healed.set()
 
+    def delays_heal() -> bool:
+        return isinstance(clients, Prolonging) and clients.delays_heal
+
+    def heal_when_due() -> None:
+        if delays_heal():
+            clock.schedule(int(_POLL_INTERVAL_S * 1_000_000), heal_when_due)
+        else:
+            heal()
+
     def is_recovered() -> bool:
         cluster.restart_exited(injector.outside())
         return clients.have_ended and (not cluster.recovery_checked or cluster.has_recovered())
@@ -110,15 +129,15 @@ def execute(
         while not (is_over() or interrupted.is_set()) and clock.now_us < until_us:
             if clock.failure is not None:
                 raise clock.failure
-            if not (healed.is_set() or isinstance(clients, Script)):
-                watch.at(min(clock.now_us, spec.duration_us) / 1_000_000, f"{len(cluster.recorder.events):,} events")
+            if clock.now_us < spec.duration_us and not (healed.is_set() or isinstance(clients, Script)):
+                watch.at(clock.now_us / 1_000_000, f"{len(cluster.recorder.events):,} events")
             time.sleep(_POLL_INTERVAL_S)
 
     observer = threading.Thread(target=_poll_loop, args=(cluster,), name="observer", daemon=True)
     if isinstance(clients, Script):
         clients.direct(injector, heal)
     clock.schedule(0, injector.start)
-    clock.schedule(spec.duration_us, heal)
+    clock.schedule(spec.duration_us, heal_when_due)
     clock.begin()
     try:
         observer.start()
@@ -127,7 +146,11 @@ def execute(
             watch.begin("reproducing the flaw")
         else:
             watch.begin("injecting faults", "seconds", spec.duration_us / 1_000_000)
-        wait(lambda: healed.is_set() or clients.have_ended, spec.duration_us + _LATE_HEAL_US)
+        wait(lambda: healed.is_set() or clients.have_ended, spec.duration_us)
+        if delays_heal():
+            watch.begin("finishing the upgrade")
+            wait(lambda: clients.have_ended or not delays_heal(), sys.maxsize)
+        wait(lambda: healed.is_set() or clients.have_ended, max(clock.now_us, spec.duration_us) + _LATE_HEAL_US)
         if healed.is_set():
             watch.begin("recovering", limit_s=recovery_us / 1_000_000)
             clients.begin_recovery()

@@ -141,3 +141,11 @@ def test_a_stall_without_a_fault_is_reported(length_s, has_fault, stalls):
         history.client("info", "produce", KEY, write, error="TIMED_OUT")
     result = history.checked_by(Stalls)
     assert len(checker_notes("valid", [(result.checker, result.notes)])) == stalls
+
+
+@pytest.mark.parametrize(("node", "code", "is_explained"), [(11, None, True), (12, None, False), (11, 1, False)])
+def test_an_upgrade_explains_only_the_shutdown_that_it_asked_for(node, code, is_explained):
+    history = Servers()
+    history.observe("upgrade-restart", node, {"release": "4.4.0"})
+    history.exits(1, exit_code=code)
+    assert history.checked_by(Exits).counts == ({} if is_explained else {"NoUnexplainedExit": 1})

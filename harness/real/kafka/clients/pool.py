@@ -4,13 +4,16 @@ import threading
 from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
+from typing import Protocol
 
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.clients.transactions_workload import BARRIER, TransactionsWorkload
 from fencepost.harness.real.kafka.clients.workload import (
+    delayed,
     for_real_clients,
     group_descriptions,
+    is_repeatable,
     load,
     renamed,
     with_load,
@@ -35,6 +38,17 @@ _QUIET_US = 12_000_000
 _BARRIER_POLL_S = 0.1
 
 StartThread = Callable[..., threading.Thread]
+
+
+class Procedure(Protocol):
+    """An operator's work on the cluster, such as an upgrade. The load goes on for as long as it does."""
+
+    def start(self) -> None: ...
+
+    @property
+    def is_under_way(self) -> bool: ...
+
+    def stop(self) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +142,7 @@ class KafkaClients:
         recorder: WallRecorder,
         start_threads: Mapping[int, StartThread],
         afterwards: Callable[[], None] | None = None,
+        procedure: Procedure | None = None,
     ) -> None:
         nodes, planned = list(start_threads), work.operations()
         self._operations = [[one for one in own if "sizes" not in one] for own in planned]
@@ -137,6 +152,8 @@ class KafkaClients:
             self._start_threads += start_threads.values()
         clients = len(self._operations)
         self._afterwards = afterwards
+        self._procedure, self._times, self._clock = procedure, work.times, clock
+        self._healed_us: int | None = None
         self._stopping = threading.Event()
         self._applications = [
             Application(
@@ -162,9 +179,15 @@ class KafkaClients:
     def start(self) -> None:
         for number, start in enumerate(self._start_threads):
             self._threads.append(start(self._run_client, number))
+        if self._procedure is not None:
+            self._procedure.start()
+
+    @property
+    def delays_heal(self) -> bool:
+        return self._procedure is not None and self._procedure.is_under_way
 
     def begin_recovery(self) -> None:
-        """Do nothing: the final operations have fixed times."""
+        self._healed_us = self._clock.now_us
 
     @property
     def have_ended(self) -> bool:
@@ -172,17 +195,34 @@ class KafkaClients:
 
     def stop(self, limit_s: float) -> list[str]:
         self._stopping.set()
+        if self._procedure is not None:
+            self._procedure.stop()
         return stop_clients(self._threads, self._failures.get, limit_s)
 
     def afterwards(self) -> None:
         if self._afterwards is not None:
             self._afterwards()
 
+    def _run_until_healed(self, application: Application, operations: Operations) -> Operations:
+        """Run the operations of the fault period, and repeat their load. Return the others, with their new times."""
+        times = self._times
+        early = [one for one in operations if one["at_us"] < times.heal_us]
+        application.run_all(early)
+        while self._healed_us is None:
+            if self._stopping.wait(_BARRIER_POLL_S):
+                return []
+            for operation in delayed(filter(is_repeatable, early), self._clock.now_us - times.faults_us):
+                if self._healed_us is None:
+                    application.run_all([operation])
+        return delayed(operations[len(early) :], self._healed_us - times.heal_us)
+
     def _run_client(self, number: int) -> None:
         operations = self._operations[number]
-        barrier = next((place for place, one in enumerate(operations) if one["f"] == BARRIER), len(operations))
         try:
             with closing(self._applications[number]) as application:
+                if self._procedure is not None:
+                    operations = self._run_until_healed(application, operations)
+                barrier = next((place for place, one in enumerate(operations) if one["f"] == BARRIER), len(operations))
                 application.run_all(operations[:barrier])
                 self._arrived.add(number)
                 while operations[barrier:] and len(self._arrived) < len(self._applications):

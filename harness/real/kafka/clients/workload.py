@@ -115,6 +115,18 @@ def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us
             }
 
 
+def delayed(operations: Iterable[dict[str, Any]], by_us: int) -> Operations:
+    """Return the operations, each so much later."""
+    times = ("at_us", "latest_us", "until_output_after_us")
+    return [{**one, **{name: one[name] + by_us for name in times if name in one}} for one in operations]
+
+
+def is_repeatable(operation: Mapping[str, Any]) -> bool:
+    """Return whether the operation is mere load, which can be left out or done again."""
+    is_load = operation["f"] in ("produce", "poll", "commit-offsets", "txn") and "latest_us" in operation
+    return is_load and operation.get("topic") not in EXTRA_TOPICS
+
+
 def group_descriptions(times: Phases) -> Iterator[Any]:
     """Yield operations in which client 0 describes the groups in turn, so that the history shows their members."""
     for number, at_us in enumerate(range(times.faults_us, times.heal_us, _DESCRIBE_US)):

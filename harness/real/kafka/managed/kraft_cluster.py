@@ -122,7 +122,9 @@ class KafkaCluster(ObservedCluster):
         self.brokers, self.controllers = shape.broker_ids(), shape.controller_ids()
         self.client_ids = shape.client_ids()
         self._class_path = class_path
-        self._settings = settings
+        self.settings = dict(settings)
+        #: The class path of each node that an upgrade has reached.
+        self.class_paths: dict[int, str] = {}
         self._metadata: MetadataLog | None = None
         self.connector = Connector(
             [f"{self.host(broker).address}:{BROKER_PORT}" for broker in self.brokers],
@@ -173,7 +175,7 @@ class KafkaCluster(ObservedCluster):
 
     def command(self, node_id: int) -> Sequence[str]:
         return java_command(
-            self._class_path,
+            self.class_paths.get(node_id, self._class_path),
             "kafka.Kafka",
             "server.properties",
             options=[f"-Dlog4j.configuration=file:{self.sandbox.work / 'log4j.properties'}"],
@@ -207,7 +209,7 @@ class KafkaCluster(ObservedCluster):
         """Write the node's server.properties."""
         folder = self.host(node).folder
         write_properties(
-            folder / "server.properties", {**self._settings, **self.identity(node), "log.dirs": str(folder / "data")}
+            folder / "server.properties", {**self.settings, **self.identity(node), "log.dirs": str(folder / "data")}
         )
 
     def identity(self, node: int) -> dict[str, str]:
@@ -234,7 +236,7 @@ class KafkaCluster(ObservedCluster):
         write_properties(
             settings,
             {
-                **self._settings,
+                **self.settings,
                 "process.roles": "controller",
                 "node.id": "1",
                 "controller.quorum.voters": "1@127.0.0.1:1",

@@ -9,6 +9,7 @@ from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for
 from fencepost.harness.real.kafka.managed.stale_requests import send_stale_requests
+from fencepost.harness.real.kafka.managed.upgrade import PROTOCOL_VERSION, RollingUpgrade, protocol_version_of
 from fencepost.harness.real.kafka.managed.zk_cluster import KafkaOnZooKeeper
 from fencepost.harness.real.kafka.observation.figures import figures
 from fencepost.harness.real.kafka.observation.observer import OBSERVATIONS
@@ -42,6 +43,7 @@ class KafkaTarget:
     """Implements `course.Target`.
 
     own, producer: the user's server and producer settings, by Kafka's names.
+    upgrade: the class path of the release to upgrade to.
     """
 
     name = "kafka"
@@ -61,7 +63,11 @@ class KafkaTarget:
         per_second: int,
         setup: dict[str, Any],
         choice: ClientChoice | None = None,
+        upgrade: str | None = None,
     ) -> None:
+        self._upgrade = upgrade
+        if upgrade is not None and mode == "zk":
+            own = {PROTOCOL_VERSION: protocol_version_of(release_of(class_path)), **own}
         self._choice = choice = choice or ClientChoice()
         self.mode = self.kinds_mode = mode
         self.setup = setup
@@ -118,10 +124,11 @@ class KafkaTarget:
             cluster.recorder,
             {client: cluster.host(client).start_thread for client in cluster.client_ids},
             lambda: send_stale_requests(cluster),
+            RollingUpgrade(cluster, self._upgrade, spec.duration_us, self.recovery_us) if self._upgrade else None,
         )
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
-        return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
+        return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk", bool(self._upgrade))
 
     def header(self, cluster: KafkaCluster) -> Header:
         producer = {**public(known(self._producer, client_fields())), "acks": self._config.producer.acks}
@@ -134,6 +141,8 @@ class KafkaTarget:
             topic_config=self._topic_config,
             producer_properties=producer if self._producer else {},
         )
+        if self._upgrade is not None:
+            header.upgrade_to = release_of(self._upgrade)
         return header.updated(self._load)
 
     def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:

@@ -36,6 +36,7 @@ class Observer:
     voters: the address and port of each controller's plain listener, if they are known.
     controller: the last one reported, or None.
     leaders, replicas: by partition, in the newest known epoch.
+    under_replicated: the partitions whose leader reports a replica outside the ISR.
     answered, missed: by broker, how often it answered, and how often it did not or was not listed.
     """
 
@@ -50,6 +51,7 @@ class Observer:
         self.controller: int | None = None
         self.leaders: dict[str, int] = {}
         self.replicas: dict[str, list[int]] = {}
+        self.under_replicated: set[str] = set()
         self.answered: Counter[int] = Counter()
         self.missed: Counter[int] = Counter()
         self._connector = connector
@@ -139,6 +141,10 @@ class Observer:
         epoch, isr, replicas = partition.leader_epoch, sorted(partition.isr_nodes), list(partition.replica_nodes)
         if epoch >= self._epochs.get(key, -1):
             self._epochs[key], self.leaders[key], self.replicas[key] = epoch, partition.leader_id, replicas
+            if broker == partition.leader_id and len(isr) < len(replicas):
+                self.under_replicated.add(key)
+            elif broker == partition.leader_id:
+                self.under_replicated.discard(key)
         report = (str(topic.topic_id), partition.leader_id, epoch, isr, replicas)
         if self._last_reports.get((broker, key)) != report:
             self._last_reports[broker, key] = report

@@ -230,3 +230,23 @@ def test_the_clients_of_librdkafka_are_valid_when_a_leader_is_cut_off(
     report = _run_schedule(tmp_path, _CUT_OFF, "--combined", *arguments)
     assert report["violations"] == []
     assert operations < set(report["coverage"]["operations"])
+
+
+_UPGRADE = ("--kafka-version", "3.9.1", "--combined", "--faults", "pause", "--duration", "20s", "--rate", "30")
+
+
+@pytest.mark.conformance
+def test_an_upgrade_goes_on_under_load_after_the_faults(tmp_path: Path) -> None:
+    report = _run(tmp_path, *_UPGRADE, "--upgrade-to", _VERSION)
+    assert report["verdict"] == "valid"
+    assert [phase["name"] for phase in report["phases"]] == ["before", "brokers", "metadata", "features", "after"]
+    assert all(phase["succeeded"] for phase in report["phases"])
+
+
+@pytest.mark.conformance
+@pytest.mark.exhaustive
+def test_an_upgrade_to_a_build_that_cannot_start_is_invalid(tmp_path: Path) -> None:
+    (tmp_path / "broken/libs").mkdir(parents=True)
+    (tmp_path / "broken/libs/kafka_2.13-4.4.0.jar").touch()
+    report = _run(tmp_path, *_UPGRADE, "--upgrade-to", "broken")
+    assert report["violations"][0]["rule"] == "NoUnexplainedExit"

@@ -1,0 +1,86 @@
+"""`fencepost real kafka --runs`: the campaign, the repetition of its failures, and the output."""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import asdict
+from functools import partial
+from typing import Any
+
+from fencepost.harness.cli.commands import campaign_output
+from fencepost.harness.cli.commands.application_output import add_reduced
+from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
+from fencepost.harness.real.run.course import Request, Target
+from fencepost.harness.real.system.signals import interruptible
+from fencepost.harness.real_campaign.one_run import Job
+from fencepost.harness.real_campaign.shrinking import Shrinking
+from fencepost.harness.real_campaign.subject import RealSubject
+from fencepost.harness.search.results import Campaign
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.terminal import guarantees, output
+from fencepost.harness.terminal.junit import write_junit
+from fencepost.harness.terminal.layout import Rank
+from fencepost.harness.terminal.progress import Progress
+from fencepost.harness.terminal.screen import Screen
+from fencepost.histories.durations import clock
+from fencepost.histories.errors import EXIT_CODES, FencepostError
+
+_RESUME = "--resume-campaign"
+
+
+def run_and_print(make_target: "partial[Any]", request: Request, options: dict[str, Any]) -> int:
+    """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
+    target = make_target()
+    job = Job(make_target, options["bootstrap_server"] is None, request._replace(is_one_of_many=True), options["store"])
+    subject = RealSubject(job, repr(make_target.keywords))
+    faults = None if request.faults is None else list[dict[str, Any]]()
+    spec = RunSpec(0, target.kinds_mode, duration_us=request.duration_us, faults=faults, draw_from=request.selection)
+    shared = {**options, "first": request.seed, "dask": None, "resume": options["resume_campaign"]}
+    config = campaign_config(spec, options["runs"], shared, subject=subject)
+    done = run_with_progress(config, options["junit"], shared, _RESUME)
+    shrunk = {} if done.interrupted else _shrink(done, subject, options["budget"] / 1_000_000, options["shrinks"])
+    if options["as_json"]:
+        runs = [
+            {"seed": one.seed, "verdict": one.verdict, "run_directory": one.run_directory, **one.extra}
+            for one in done.all_outcomes()
+        ]
+        results = {rule: asdict(one.result) for rule, one in shrunk.items()}
+        output.print_json(campaign_output.campaign_data(done) | {"runs": runs, "shrunk": results})
+    else:
+        _print(done, target, shrunk, options["verbose"])
+    output.warn_unstored(done.unstored)
+    write_junit(options["junit"], "real", lambda: campaign_output.junit_cases(done, {}))
+    return EXIT_CODES[done.verdict]
+
+
+def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: bool) -> dict[str, Shrinking]:
+    """Repeat the first failure of each rule, and shrink it."""
+    shrunk = {}
+    with interruptible(), Progress() as watch:
+        for rule, (first, *_) in campaign.failures_by_rule().items():
+            shrunk[rule] = shrinking = Shrinking(subject.job_of(first.seed), first, budget_s, watch)
+            try:
+                shrinking.run(shrinks)
+            except FencepostError as error:
+                campaign.unwritten.append(f"{rule} at seed {first.seed} was not shrunk: {error}")
+            if shrinking.result.interrupted:
+                break
+    return shrunk
+
+
+def _print(campaign: Campaign, target: Target, shrunk: Mapping[str, Shrinking], verbose: bool) -> None:
+    screen = Screen(verbose=verbose)
+    smallest = {
+        rule: campaign_output.failure_of(campaign, one.smallest)._replace(add_rows=partial(add_reduced, one=one.result))
+        for rule, one in shrunk.items()
+    }
+    campaign_output.add_verdict(screen, campaign, smallest, [f"in every run: {note}" for note in campaign.common_notes])
+    with screen.verbose_if(campaign.verdict == "invalid"):
+        screen.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
+        resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
+        took = clock(campaign.ended - campaign.started)
+        screen.listed("runs", [f"{campaign.runs_words()}{resumed} in {took}"], Rank.RUN)
+        faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
+        screen.listed("faults", [faults or "none were injected"], Rank.CONFIG)
+    campaign_output.add_last_details(screen, campaign, _RESUME)
+    guarantees.add_rule_table(screen, campaign.conclusion().claims)
+    screen.show(campaign.verdict)

@@ -1,0 +1,49 @@
+"""Runs on real servers as the subject of a campaign."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from hashlib import sha256
+
+from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
+from fencepost.harness.real_campaign.one_run import Job, perform
+from fencepost.harness.runtime.pool import ending_cleanly
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import CampaignConfig
+
+#: More than the servers' start, an upgrade's last steps and the recovery take together.
+_BEYOND_FAULTS_S = 1_800
+
+
+@dataclass(frozen=True, slots=True)
+class RealSubject:
+    """Implements `search.results.Subject`.
+
+    job: the run of any seed.
+    setup: a text with all that describes the servers and their clients. It may have secrets.
+    """
+
+    job: Job
+    setup: str
+    name: str = "real-kafka"
+
+    @property
+    def longest_s(self) -> float:
+        return self.job.request.duration_us / 1_000_000 + _BEYOND_FAULTS_S
+
+    def identity(self) -> str:
+        return sha256(repr((self.setup, self.job.request)).encode()).hexdigest()[:8]
+
+    def untested(self, runs: int) -> str | None:
+        return None
+
+    def advice(self, kinds: Sequence[str]) -> str:
+        return "try more --runs or a longer --duration (--verbose says why faults were skipped)"
+
+    def job_of(self, seed: int) -> Job:
+        """Return the run of a seed, which is not stored."""
+        return self.job._replace(request=self.job.request._replace(seed=seed))
+
+    def run_seed(self, config: CampaignConfig, seed: int) -> SeedOutcome:
+        stored = (INVALID, UNKNOWN, VALID) if config.keep == "all" else (INVALID, UNKNOWN)
+        with ending_cleanly():
+            return perform(self.job_of(seed)._replace(stored_verdicts=stored))

@@ -1,0 +1,48 @@
+"""`fencepost real kafka --runs` on real brokers."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from contextlib import suppress
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from real_sandbox import why_not
+
+pytestmark = [pytest.mark.conformance, pytest.mark.skipif(why_not() is not None, reason=why_not() or "")]
+ONE_NODE = ["--combined", "--brokers", "1", "--controllers", "1", "--faults", "pause", "--duration", "10s"]
+
+
+def _start(folder: Path, *options: str) -> subprocess.Popen[str]:
+    command = [sys.executable, "-m", "fencepost", "real", "kafka", "--json", "--runs", "2", *ONE_NODE, *options]
+    environment = {**os.environ, "TMPDIR": str(folder / "temporary")}
+    return subprocess.Popen(command, cwd=folder, env=environment, stdout=subprocess.PIPE, text=True)
+
+
+def _has_server(folder: Path) -> bool:
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            command = (process / "cmdline").read_bytes()
+            if b"kafka.Kafka" in command and bytes(folder) in command:
+                return True
+    return False
+
+
+def test_sigterm_leaves_nothing_and_the_campaign_resumes(tmp_path: Path) -> None:
+    (tmp_path / "temporary").mkdir()
+    with _start(tmp_path) as first:
+        while first.poll() is None and not (list(tmp_path.glob("store/*.journal")) and _has_server(tmp_path)):
+            time.sleep(0.2)
+        first.send_signal(signal.SIGTERM)
+        report = json.loads(first.communicate()[0])
+    assert (first.returncode, report["done"], report["interrupted"]) == (2, 1, True)
+    assert not _has_server(tmp_path)
+    assert list((tmp_path / "temporary").iterdir()) == []
+    with _start(tmp_path, "--resume-campaign", "--junit", "runs.xml") as second:
+        report = json.loads(second.communicate()[0])
+    assert (report["verdict"], report["done"], report["resumed"]) == ("valid", 2, 1)
+    assert len(ElementTree.parse(tmp_path / "runs.xml").findall(".//testcase")) == 2

@@ -1,0 +1,42 @@
+"""A failure of real servers is repeated and shrunk. A function stands in for the servers."""
+
+import json
+from pathlib import Path
+
+from fencepost.harness.real.run.course import Request
+from fencepost.harness.real_campaign.one_run import Job
+from fencepost.harness.real_campaign.shrinking import Shrinking
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.search.outcome import SeedOutcome
+
+FAULTS = [
+    {"kind": "kill", "at_us": node * 1_000_000, "duration_us": 1, "target": {"role": "node", "id": node}}
+    for node in (1, 2, 3)
+]
+
+
+def _shrunk(rule_of, budget_s=600):
+    def perform(job):
+        rule = rule_of(job.request.faults)
+        return SeedOutcome(1, "invalid", violations=[{"rule": rule}]) if rule else SeedOutcome(1, "valid")
+
+    failure = SeedOutcome(1, "invalid", violations=[{"rule": "Lost"}], faults=json.dumps(FAULTS))
+    shrinking = Shrinking(
+        Job(object, True, Request(1, 9_000_000, FAULTS), Path()), failure, budget_s, NO_PROGRESS, perform
+    )
+    shrinking.run(shrinks=True)
+    return shrinking.result
+
+
+def test_only_the_fault_that_breaks_the_same_rule_stays():
+    result = _shrunk(lambda faults: "Lost" if FAULTS[1] in faults else "Other")
+    assert (result.faults, result.returned, result.repeats, result.finished) == ([FAULTS[1]], 1, 1, True)
+
+
+def test_a_failure_that_does_not_return_is_not_shrunk():
+    result = _shrunk(lambda _: None)
+    assert (result.faults, result.returned, result.runs, result.finished) == (FAULTS, 0, 3, False)
+
+
+def test_no_run_begins_after_the_budget():
+    assert _shrunk(lambda _: "Lost", budget_s=0).runs == 0
