@@ -3,17 +3,17 @@
 The history gets keyed hashes, never a record. The hash key is stored only in the recording.
 """
 
-import json
 import struct
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from hashlib import blake2b
-from typing import Any
+from typing import Any, NamedTuple
 
+from fencepost.harness.payloads.ids import WHOLE_KEY, IdPlace, read_place
+from fencepost.harness.payloads.schemas import KnownSchemas, PayloadError
 from fencepost.harness.wire.codec.batches import ClientRecord, InvalidRecordsError, read_bodies, read_records
 from fencepost.harness.wire.codec.compression import DecompressionError, TooLargeError
-from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppProduce
@@ -24,6 +24,17 @@ from fencepost.model.protocol.records import RecordBatch
 UNREADABLE = (DecompressionError, InvalidRecordsError, TooLargeError, struct.error)
 
 
+class Ids(NamedTuple):
+    """The ids of some records.
+
+    found: each as a command would print it, or None.
+    undecoded: the index of each record whose key or value gave none, with the reason.
+    """
+
+    found: list[bytes | None]
+    undecoded: list[tuple[int, str]]
+
+
 @dataclass(frozen=True, slots=True)
 class ContentSpec:
     """How the keys, values and ids of an application's records are hashed for the history.
@@ -31,17 +42,22 @@ class ContentSpec:
     salt: the key of the hashes.
     id_field: where the records of `id_topics` have the id that relates them.
     has_bodies: has no effect. Stored recordings have it.
+    id_fields: by topic, in place of `id_field`.
     """
 
     salt: str = ""
     id_field: str = "key"
     id_topics: tuple[str, ...] = ()
     has_bodies: bool = False
+    id_fields: Mapping[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        place, _, name = self.id_field.partition(":")
-        if not (self.id_field in ("key", "value") or (place in ("header", "json") and name)):
-            raise InputError(f"key {self.id_field!r:.60}: it must be key, value, header:NAME or json:FIELD")
+        for text in (self.id_field, *self.id_fields.values()):
+            read_place(text)
+
+    def place_in(self, topic: str) -> IdPlace:
+        """Return where the records of a topic have their id."""
+        return read_place(self.id_fields.get(topic, self.id_field))
 
     def hashes(self, contents: Iterable[bytes | None]) -> list[str | None]:
         """Return the keyed hash of each content that is not None."""
@@ -52,35 +68,32 @@ class ContentSpec:
             hashes.append(None if content is None else hasher.hexdigest())
         return hashes
 
-    def id_of(self, record: ClientRecord) -> bytes | None:
-        """Return the record's id as a command would print it, or None if it has none."""
-        place, _, name = self.id_field.partition(":")
-        if place != "json":
-            return dict(record.headers).get(name.encode()) if place == "header" else getattr(record, place)
-        try:
-            found = json.loads(record.value or b"")
-            for part in name.split("."):
-                found = found[part]
-        except (KeyError, RecursionError, TypeError, ValueError):
-            return None
-        text = found if isinstance(found, str) else json.dumps(found, sort_keys=True)
-        return None if found is None else text.encode(errors="replace")
+    def ids_of(self, records: Iterable[ClientRecord], topic: str, schemas: KnownSchemas) -> Ids:
+        """Find the ids of some records of a topic."""
+        place, ids = self.place_in(topic), Ids([], [])
+        for index, record in enumerate(records):
+            try:
+                ids.found.append(place.id_of(record, topic, schemas))
+            except PayloadError as error:
+                ids.found.append(None)
+                ids.undecoded.append((index, str(error)))
+        return ids
 
 
 def observe_contents(
-    spec: ContentSpec, cluster: SimulatedCluster, batches: Mapping[str, bytes], max_bytes: int
+    spec: ContentSpec, schemas: KnownSchemas, cluster: SimulatedCluster, batches: Mapping[str, bytes], max_bytes: int
 ) -> None:
     """Record `app-records` for each batch that was sent and is readable, and `app-log` for each partition."""
     recorder = cluster.recorder
     sent = {event.batch: event.key for event in recorder.events if isinstance(event, AppProduce)}
-    for partition, value in batch_contents(spec, sent, batches, max_bytes):
+    for partition, value in batch_contents(spec, schemas, sent, batches, max_bytes):
         recorder.observe(cluster.now_us, "app-records", None, partition, value, None, None)
     for node, partition, value in current_logs(cluster, dict.fromkeys(sent.values())):
         recorder.observe(cluster.now_us, "app-log", node, partition, value, None, None)
 
 
 def batch_contents(
-    spec: ContentSpec, sent: Mapping[str, str], batches: Mapping[str, bytes], max_bytes: int
+    spec: ContentSpec, schemas: KnownSchemas, sent: Mapping[str, str], batches: Mapping[str, bytes], max_bytes: int
 ) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield the partition and the value of `app-records` for each readable batch.
 
@@ -88,7 +101,7 @@ def batch_contents(
     """
     for name, partition in sent.items():
         with suppress(*UNREADABLE):
-            yield partition, {"batch": name, **_contents(spec, batches[name], topic_of(partition), max_bytes)}
+            yield partition, {"batch": name, **_contents(spec, schemas, batches[name], topic_of(partition), max_bytes)}
 
 
 def observe_deletions(cluster: SimulatedCluster, event: Event) -> None:
@@ -104,15 +117,19 @@ def observe_deletions(cluster: SimulatedCluster, event: Event) -> None:
             cluster.recorder.observe(cluster.now_us, "app-log", node, partition, value, None, None)
 
 
-def _contents(spec: ContentSpec, batch: bytes, topic: str, max_bytes: int) -> dict[str, Any]:
+def _contents(spec: ContentSpec, schemas: KnownSchemas, batch: bytes, topic: str, max_bytes: int) -> dict[str, Any]:
     times_ms, bodies = read_bodies(batch, max_bytes)
     value: dict[str, Any] = {"hashes": spec.hashes(bodies), "times_ms": times_ms}
     if spec.id_topics:  # the ids of other topics show an output that the pipeline does not name
         records = read_records(batch, max_bytes)
-        value["ids"] = spec.hashes(map(spec.id_of, records))
+        ids = spec.ids_of(records, topic, schemas)
+        value["ids"] = spec.hashes(ids.found)
         if topic in spec.id_topics:
             value["values"] = spec.hashes(record.value for record in records)
-            value |= {} if spec.id_field == "key" else {"keys": spec.hashes(record.key for record in records)}
+            if spec.place_in(topic) != WHOLE_KEY:
+                value["keys"] = spec.hashes(record.key for record in records)
+            if ids.undecoded:
+                value["undecoded"] = list(map(list, ids.undecoded))
     return value
 
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Self
 
+from fencepost.harness.payloads.schemas import KnownSchemas
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
@@ -52,6 +53,7 @@ class WireExecution(Execution):
 
     def __init__(self, spec: WireSpec) -> None:
         self.wire_spec = spec
+        self.schemas = KnownSchemas(spec.schemas)
         run = with_required_quorum(spec.run)
         self._config = config_of(run)
         versions = {key: frame.api.versions for key, frame in request_frames(run.mode).items()}
@@ -145,7 +147,7 @@ class WireExecution(Execution):
     @property
     def recording(self) -> Recording:
         """The spec and the inputs so far."""
-        return Recording(self.wire_spec, tuple(self.inputs))
+        return Recording(replace(self.wire_spec, schemas=dict(self.schemas.known)), tuple(self.inputs))
 
     @property
     def is_accepting(self) -> bool:
@@ -276,7 +278,9 @@ class WireExecution(Execution):
         self._operations.abandon_changes()
         cluster.observe_derived_state()
         if (contents := self.wire_spec.contents) is not None:
-            observe_contents(contents, cluster, self.context.batches, self.context.limits.decompressed_bytes)
+            observe_contents(
+                contents, self.schemas, cluster, self.context.batches, self.context.limits.decompressed_bytes
+            )
         self.recorder.fault(now_us, "quiet-end", None, cluster.describe())
 
     # --- the state of the cluster -------------------------------------------------------------------------------------

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any
 
+from fencepost.harness.payloads.schemas import Schema
 from fencepost.harness.simulation.spec import RunSpec, check_spec, spec_from_data
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.histories.errors import InputError
@@ -103,6 +104,8 @@ class WireSpec:
     contents: ContentSpec | None = None
     #: name -> password. With any, clients must log in. The passwords are not stored, and are empty in a replay.
     users: dict[str, str] = field(default_factory=dict, repr=False)
+    #: The schemas of the records, as in `KnownSchemas`.
+    schemas: Mapping[str, Schema | str] = field(default_factory=dict)
 
     def to_data(self) -> dict[str, Any]:
         """Return the spec as JSON data."""
@@ -113,6 +116,7 @@ class WireSpec:
             "limits": asdict(self.limits),
             "contents": self.contents and asdict(self.contents),
             "users": list(self.users),
+            "schemas": {key: one if isinstance(one, str) else asdict(one) for key, one in self.schemas.items()},
         }
 
 
@@ -187,6 +191,10 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
         contents = ContentSpec(**data["contents"]) if data.get("contents") else None
         users = dict.fromkeys(map(str, data.get("users", ())), "")
         spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits, contents, users)
+        schemas = data.get("schemas", {}).items()
+        spec = replace(
+            spec, schemas={key: one if isinstance(one, str) else Schema.from_data(one) for key, one in schemas}
+        )
         check_wire_spec(spec, where)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{where}: the spec of the cluster is damaged") from None

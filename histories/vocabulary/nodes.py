@@ -180,6 +180,7 @@ class AppRecords(Declared, f="app-records", section=Section.APPLICATIONS, key="p
     """At the end, keyed hashes of a batch's records.
 
     ids, keys and values are for pipelines. Without times_ms, hashes include the timestamp, and bodies does not.
+    undecoded has the index of each record in whose key or value no id was found, with the reason.
     """
 
     batch: str
@@ -189,6 +190,7 @@ class AppRecords(Declared, f="app-records", section=Section.APPLICATIONS, key="p
     ids: Sequence[str | None] = ()
     keys: Sequence[str | None] | None = None
     values: Sequence[str | None] = ()
+    undecoded: Sequence[tuple[int, str]] = ()
 
 
 class AppLog(KeyedObservation, f="app-log", section=Section.APPLICATIONS, key="partition"):

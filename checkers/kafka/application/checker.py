@@ -12,7 +12,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import coverage, rules
 from fencepost.checkers.kafka.application.baseline import Comparison
 from fencepost.checkers.kafka.application.known_bugs import Suspect
-from fencepost.checkers.kafka.application.pipelines import Pipeline
+from fencepost.checkers.kafka.application.pipelines import Pipeline, stored_in, without_id_words
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
@@ -219,6 +219,7 @@ class Application(Guarantees):
             if expect != "each" and sources and sinks:  # a run without faults may reorder too
                 for rule, damage, topics in Pipeline(self.reader, progress, sources, sinks, end).reordered():
                     self.found(rule, damage, topics)
+                self._note_undecoded([*sources, *sinks])
             for gap in pipeline.gaps:
                 self.gap(gap)
             self.compared(rules.SKIPPED if expect == "each" else rules.SAME_OUTPUT, pipeline.compared)
@@ -226,6 +227,13 @@ class Application(Guarantees):
             claim.count(Count.CHALLENGES, len(self.reader.faults))
             if pipeline.compared and not pipeline.gaps:
                 claim.covers.append(f"{claim.title} ({count(pipeline.compared, 'record')}, --expect {expect})")
+
+    def _note_undecoded(self, topics: list[str]) -> None:
+        """The comparison with a baseline takes the bytes. Only that of the order needs ids."""
+        records = [
+            one for one in stored_in(self.reader, topics) if one.place in self.reader.contents[one.send].undecoded
+        ]
+        self.notes += [f"{words}; their order was not checked" for words in without_id_words(self.reader, records)]
 
     def _check_progress(self, end: Event) -> Progress:
         claim = self.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))

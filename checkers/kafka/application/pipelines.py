@@ -55,6 +55,15 @@ def stored_topic(record: Stored) -> str:
     return topic_of(str(record.send.sent.key))
 
 
+def without_id_words(reader: ApplicationReader, records: Sequence[Stored]) -> Iterator[str]:
+    """Name the records that have no id, in a sentence for each topic."""
+    for topic in dict.fromkeys(map(stored_topic, records)):
+        first, *others = (one for one in records if stored_topic(one) == topic)
+        why = reader.contents[first.send].undecoded.get(first.place)
+        where = f"{'the first ' if others else ''}at offset {first.offset} of {first.send.sent.key}"
+        yield f"{topic} has {count(1 + len(others), 'record')} without an id, {where}" + (f": {why}" if why else "")
+
+
 def other_outputs(reader: ApplicationReader) -> list[str]:
     """Return the topics that the application has written to, and that no pipeline names."""
     named = {topic for inputs, outputs in reader.facts.topics for topic in (*inputs, *outputs)}
@@ -88,9 +97,8 @@ class Pipeline:
         self._sink = ", ".join(sinks) or "--output-ids"
         self.gaps: list[str] = []
         self._without_id = 0
-        self._inputs = self._by_id(sources, reader.facts.input_ids, self._source)
-        self._without_id = 0
-        self._outputs = self._by_id(sinks, reader.facts.output_ids, self._sink)
+        self._inputs = self._by_id(sources, reader.facts.input_ids)
+        self._outputs = self._by_id(sinks, reader.facts.output_ids)
         self._aborted = self._take_aborted()
         # Where the id was in the unreadable value, the application may have made one up.
         strangers = max(0, len(self._outputs.keys() - self._inputs.keys()) - reader.facts.droppable.count(None))
@@ -99,22 +107,23 @@ class Pipeline:
         self._check_ids(strangers)
         self.compared = len(self._inputs)
 
-    def _by_id(self, topics: list[str], printed: Sequence[str] | None, side: str) -> _ById:
+    def _by_id(self, topics: list[str], printed: Sequence[str] | None) -> _ById:
         found: _ById = {}
+        without_id: list[Stored] = []
         if not topics:
             for name in printed or ():
                 found.setdefault(name, []).append(None)
         for record in stored_in(self._reader, topics):
             own = self._reader.contents[record.send].ids[record.place]
             if own is None:
-                self._without_id += 1
+                without_id.append(record)
             else:
                 found.setdefault(own, []).append(record)
         droppable = self._reader.facts.droppable
         found = {name: records for name, records in found.items() if name not in droppable}
-        self._without_id = max(0, self._without_id - len(droppable))
+        self._without_id = max(0, len(without_id) - len(droppable))
         if self._without_id:
-            self.gaps.append(f"{side} has {count(self._without_id, 'record')} without an id; check --key")
+            self.gaps += [f"{words}; check --key" for words in without_id_words(self._reader, without_id)]
         return found
 
     def _take_aborted(self) -> list[Stored]:

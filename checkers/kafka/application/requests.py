@@ -1,6 +1,6 @@
 """Reads the requests of a real application. Each batch in a Produce request is a send of its own."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -18,11 +18,15 @@ from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class Contents(NamedTuple):
-    """The hashes that pipelines compare, one for each record of a batch."""
+    """The hashes that pipelines compare, one for each record of a batch.
+
+    undecoded: why a record has no id, by its index.
+    """
 
     ids: Sequence[str | None]
     keys: Sequence[str | None]
     values: Sequence[str | None]
+    undecoded: Mapping[int, str]
 
 
 @dataclass(slots=True)
@@ -307,7 +311,8 @@ class ApplicationReader(Reader):
         else:
             send.records = records
         send.stamps = event.times_ms or event.hashes
-        self.contents[send] = Contents(event.ids, event.ids if event.keys is None else event.keys, event.values)
+        keys = event.ids if event.keys is None else event.keys
+        self.contents[send] = Contents(event.ids, keys, event.values, dict(event.undecoded))
 
     @handles()
     def _on_log(self, event: ev.AppLog) -> None:

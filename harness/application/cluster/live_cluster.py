@@ -32,10 +32,11 @@ from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
 from fencepost.harness.application.deployment.security import GivenUsers, Security
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.application.processes.command import RUN_DIR, Command
+from fencepost.harness.application.processes.command import RUN_DIR, SCHEMA_REGISTRY, Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.processes.output_tail import LINES, hiding, inherited_secrets
 from fencepost.harness.application.processes.real_supervisor import RealSupervisor
+from fencepost.harness.application.registry.client import Registry
 from fencepost.harness.application.results import load
 from fencepost.harness.application.results.client_bugs import suspects_in
 from fencepost.harness.application.results.missed_faults import why_not_connected
@@ -58,7 +59,7 @@ class LiveCluster:
     server_properties: a broker's file, for the settings that `properties` lacks. `remarks` says what is not used.
     instances: the number of application instances. Each has its own host in the simulated network.
     pipelines: `inputs:outputs`.
-    key: where their records have an id: key, value, header:NAME or json:FIELD.
+    key: where their records have an id: as for `--key`, or a mapping from topics to such places.
     expect: each, baseline or final. The last two compare with `baseline`: `result().outputs()` of a cluster that had
         the same `expect` and no faults.
     allow: what is accepted: losses, duplicates, reordering or skips; `duplicates:TOPIC` for one topic.
@@ -73,6 +74,7 @@ class LiveCluster:
     client_certs: they must also show `client_cert_file`.
     directory: the value of FENCEPOST_RUN_DIR for the commands.
     dependencies: a mapping from names to `HOST:PORT` or URLs. Faults hit the calls that go to `address_of` them.
+    schema_registry: the URL of a real one, in place of the built-in one.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
 
@@ -88,7 +90,7 @@ class LiveCluster:
         bugs: Iterable[str] = (),
         instances: int = 1,
         pipelines: Iterable[str] = (),
-        key: str = "key",
+        key: str | Iterable[str] | Mapping[str, str] = "key",
         allow: Iterable[str] = (),
         store: Path | str = "store",
         records: bool = True,
@@ -113,6 +115,7 @@ class LiveCluster:
         tls: bool = False,
         client_certs: bool = False,
         dependencies: Mapping[str, str] | None = None,
+        schema_registry: str | None = None,
     ) -> None:
         self._set_up(describe(locals()), seed, baseline, directory)
 
@@ -155,11 +158,14 @@ class LiveCluster:
             opened.callback(self.security.close)
             self._control = ControlPort(routes_of(self, self.server.locked))
             opened.callback(self._control.close)
+            self.registry = Registry(deployment.schema_registry, deployment.schemas, self.server.is_real_time)
+            opened.callback(self.registry.close)
             self.dependencies = RunningDependencies(self.server, deployment, self.variables)
             opened.callback(self.dependencies.close)
             self._closing = opened.pop_all()
         self.server.authority = self.security.authority
-        self.variables |= self.security.variables | self.dependencies.direct_variables
+        self.variables |= self.security.variables | self.dependencies.direct_variables | self.registry.variables
+        self.server.execution.schemas.fetch = self.registry.fetch
         if self.server.is_real_time:
             self.variables["FENCEPOST_CONTROL_URL"] = self.control_url
 
@@ -204,6 +210,11 @@ class LiveCluster:
     def control_url(self) -> str:
         """The address of the control port, with its token."""
         return self._control.url
+
+    @property
+    def schema_registry_url(self) -> str:
+        """The address of the schema registry, for the application's serializers."""
+        return self.variables[SCHEMA_REGISTRY]
 
     @property
     def has_processes(self) -> bool:
@@ -434,6 +445,7 @@ class LiveCluster:
         if self._commands or self.course.baseline is not None:
             course.gaps.append(Gap(GapKind.UNFINISHED, "the checking commands and the baseline count only at the end"))
         replay = WireExecution.replaying(recording)
+        replay.schemas = running.schemas
         replay.run_until(course.ended_us)
         replay.context.gaps, replay.gateway.refused, replay.context.shut_out = at_sockets
         recovery.finish(self.server, replay, self.course)

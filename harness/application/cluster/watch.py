@@ -139,7 +139,9 @@ class ProgressWatch:
         """A batch never changes, so this needs no lock."""
         execution, sent, self._unopened = self._server.execution, self._unopened, {}
         spec, context = execution.wire_spec.contents or ContentSpec(), execution.context
-        for partition, value in batch_contents(spec, sent, context.batches, context.limits.decompressed_bytes):
+        for partition, value in batch_contents(
+            spec, execution.schemas, sent, context.batches, context.limits.decompressed_bytes
+        ):
             self._reader.feed(
                 Event(
                     index=self._events,

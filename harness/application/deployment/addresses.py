@@ -3,7 +3,7 @@
 import os
 import re
 from dataclasses import dataclass, field
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 from fencepost.harness.application.processes.output_tail import secrets_of
 from fencepost.histories.errors import InputError
@@ -25,7 +25,7 @@ _USUAL_PORTS = {
 }
 #: A part of a path that is this long may be a token, as in the URL of a webhook.
 _TOKEN_IN_PATH = re.compile(r"[\w%:-]{20,}")
-_VARIABLE = re.compile(r"\$\{([A-Z_][A-Z0-9_]*)\}")
+VARIABLE = re.compile(r"\$\{([A-Z_][A-Z0-9_]*)\}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,9 +80,23 @@ def read_address(text: str) -> Address:
     return Address(parts["host"].strip("[]"), port, scheme, parts["login"], parts["before"], parts["after"])
 
 
-def with_variables(text: str) -> str:
-    """Replace each `${NAME}` in capitals by that variable, so that a file need not hold a secret. Raises InputError."""
-    return _VARIABLE.sub(lambda found: variable(found[1]), text)
+def expanded_url(text: str) -> str:
+    """Replace each `${NAME}` in capitals by that variable, so that a file need not hold a secret. Raises InputError.
+
+    In a login, a path or a query, the value stays text.
+    """
+
+    def value_of(found: re.Match[str]) -> str:
+        before, after = text[: found.start()].replace("://", "", 1), text[found.end() :]
+        is_text = re.search(r"[/?]", before) or re.match(r"[^/?]*@", after)
+        return url_text(variable(found[1])) if is_text else variable(found[1])
+
+    return VARIABLE.sub(value_of, text)
+
+
+def url_text(value: str) -> str:
+    """Return a value in which nothing has a meaning for a URL."""
+    return value.replace(".", "%2E") if value in (".", "..") else quote(value, safe="", errors="replace")
 
 
 def variable(name: str) -> str:

@@ -9,6 +9,8 @@ from typing import Any
 
 from fencepost.checkers.kafka.application.checker import ALLOWANCES
 from fencepost.harness.application.deployment.description import Deployment, Expectations, Pipeline
+from fencepost.harness.payloads.coding import normalized
+from fencepost.harness.payloads.ids import read_place
 from fencepost.harness.simulation.spec import check_shape
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic, WireSpec, wire_spec
@@ -104,6 +106,19 @@ def read_pipeline(text: str) -> Pipeline:
     return Pipeline(*map(tuple, sides))
 
 
+def read_id_places(given: Iterable[str] | Mapping[str, str]) -> dict[str, str]:
+    """Read texts as for `--key`, or a mapping from topics to places. The place for all other topics is under ""."""
+    places: dict[str, str] = {}
+    for text in [f"{topic}={one}" for topic, one in given.items()] if isinstance(given, Mapping) else several(given):
+        topic, equals, place = map(str.strip, text.partition("="))
+        if not (equals and is_topic(topic)):
+            topic, place = "", text
+        read_place(place)
+        if places.setdefault(topic, place) != place:
+            raise InputError(f"key: there are two places for {topic or 'all topics'}; write TOPIC=PLACE once for each")
+    return places
+
+
 def read_allowances(allow: Iterable[str]) -> list[str]:
     """Read names such as `duplicates` and `duplicates:TOPIC`."""
     names = [name.strip() for text in several(allow) for name in text.split(",")]
@@ -135,8 +150,9 @@ def wire_spec_of(deployment: Deployment, seed: int) -> WireSpec:
     composer_with(cluster.bugs, cluster.mode)
     run = replace(spec.run, shape=shape, excuses=not cluster.strict, bugs=cluster.bugs)
     related = tuple(dict.fromkeys([*expected.topics, *deployment.fed]))
-    contents = ContentSpec(secrets.token_hex(16), expected.key, related, has_bodies=True)
-    return replace(spec, run=run, contents=contents, users=cluster.users.passwords)
+    contents = ContentSpec(secrets.token_hex(16), expected.key, related, has_bodies=True, id_fields=expected.topic_keys)
+    unframed = {one.subject: normalized(one.schema) for one in deployment.schemas if not one.is_framed}
+    return replace(spec, run=run, contents=contents, users=cluster.users.passwords, schemas=unframed)
 
 
 def check_combination(expected: Expectations) -> None:

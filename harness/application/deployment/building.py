@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.application.deployment import arguments as reading
+from fencepost.harness.application.deployment.addresses import Address, expanded_url
 from fencepost.harness.application.deployment.config_file import KEYS, ConfigFile
 from fencepost.harness.application.deployment.dependencies import Dependency, read_dependencies
 from fencepost.harness.application.deployment.description import (
@@ -17,10 +18,13 @@ from fencepost.harness.application.deployment.description import (
     Service,
 )
 from fencepost.harness.application.deployment.feeds import Feed, read_feed
+from fencepost.harness.application.deployment.file_values import inside
+from fencepost.harness.application.deployment.http_requests import read_url
 from fencepost.harness.application.deployment.security import read_users
 from fencepost.harness.application.processes.command import GRACE_US, Command, Controls, Environment
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import did_you_mean
 
 
 def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed: Collection[str] = ()) -> Deployment:
@@ -34,11 +38,13 @@ def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed
     services, defaults = given.services(), Deployment()
     if not 1 <= sum(service.instances for service in services) <= MOST_INSTANCES:
         raise InputError(f"the instances must be 1 to {MOST_INSTANCES} in all")
-    return Deployment(
+    deployment = Deployment(
         expected=given.expectations(services),
         cluster=given.cluster(),
         services=services,
         feeds=given.feeds(),
+        schemas=() if file is None else file.schemas,
+        schema_registry=given.schema_registry(),
         dependencies=given.dependencies(),
         setup=given.shell_command("setup"),
         duration_us=given.time_us("duration"),
@@ -48,6 +54,17 @@ def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed
         keeps_records=arguments.get("records", True),
         file=None if file is None else file.path,
     )
+    _check_topics(deployment)
+    return deployment
+
+
+def _check_topics(deployment: Deployment) -> None:
+    """The place of a misspelt topic would be ignored, and other ids would be compared."""
+    known = [*deployment.expected.topics, *deployment.fed, *(topic.name for topic in deployment.cluster.topics)]
+    for what, topics in ("key", deployment.expected.topic_keys), ("schema", [one.topic for one in deployment.schemas]):
+        for topic in sorted(set(topics).difference(known)):
+            hint = did_you_mean(topic, dict.fromkeys(known)) if known else "add it to topic"
+            raise InputError(f"{what}: no pipeline, feed or topic has the name {topic}; {hint}")
 
 
 class _Given:
@@ -85,8 +102,11 @@ class _Given:
             *_pipelines(self._values.get("pipelines", ())),
             *(one for each in services for one in each.pipelines),
         ]
+        places = reading.read_id_places(self._values.get("key", ()))
         expected = Expectations(
-            **{name: self._values[name] for name in ("key", "expect") if name in self._values},
+            key=places.pop("", "key"),
+            topic_keys=places,
+            expect=self._values.get("expect", "each"),
             pipelines=tuple(dict.fromkeys(pipelines)),
             allow=tuple(reading.read_allowances(self._values.get("allow", ()))),
             accepted=tuple(self._values.get("accept", ())),
@@ -103,6 +123,11 @@ class _Given:
         in_file = () if self._file is None else self._file.feeds
         by_topic, typed = {feed.topic: feed for feed in in_file}, map(read_feed, self._values.get("feeds", ()))
         return tuple(replace(by_topic.get(one.topic, one), per_second=one.per_second) for one in typed) or in_file
+
+    def schema_registry(self) -> Address | None:
+        with inside("--schema-registry"):
+            url = self._values.get("schema_registry")
+            return None if url is None else read_url(expanded_url(url))
 
     def dependencies(self) -> tuple[Dependency, ...]:
         """An argument replaces the file's dependency with its name."""

@@ -7,12 +7,17 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.harness.application.deployment import file_values as values
-from fencepost.harness.application.deployment.arguments import read_allowances, read_pipeline, read_topics
+from fencepost.harness.application.deployment.arguments import (
+    read_allowances,
+    read_id_places,
+    read_pipeline,
+    read_topics,
+)
 from fencepost.harness.application.deployment.dependencies import Dependency, read_dependencies
 from fencepost.harness.application.deployment.feeds import MOST_PER_SECOND, Feed, Template, rate_in, read_feed
 from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
+from fencepost.harness.application.deployment.topic_schemas import TopicSchema, read_schemas
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.core.targets import is_topic
 
 DEFAULT_FILE = Path("fencepost.toml")
 SERVICE_NAME = re.compile(r"[A-Za-z0-9][\w.-]{0,39}", re.ASCII)
@@ -59,6 +64,12 @@ def _headers(value: object) -> tuple[tuple[str, Template], ...]:
     return tuple((name, Template(text)) for name, text in values.pairs(value).items())
 
 
+def _id_places(value: object) -> list[str]:
+    texts = list(map("=".join, values.pairs(value).items())) if isinstance(value, dict) else values.words(value)
+    read_id_places(texts)
+    return texts
+
+
 def _environment(value: object) -> dict[str, str]:
     variables = values.pairs(value)
     if not all(name and "=" not in name for name in variables):
@@ -78,7 +89,8 @@ KEYS: dict[str, Key] = {
     "broker-property": Key(values.pairs, "properties"),
     "topic-config": Key(values.pairs, "topic_config"),
     "store": Key(values.word, "store", is_path=True),
-    **_described(values.word, "key", "expect", "mode", "host", "advertised-host"),
+    "key": Key(_id_places, "key"),
+    **_described(values.word, "schema-registry", "expect", "mode", "host", "advertised-host"),
     **_described(values.shell_line, "setup", "verify", "input-ids", "output-ids"),
     **_described(values.time, "recover-within", "duration", "timeout", "grace-period"),
     **_described(values.number, "instances", "restarts", "seed", "port"),
@@ -120,6 +132,7 @@ class ConfigFile:
     services: Mapping[str, Mapping[str, Any]]
     feeds: tuple[Feed, ...]
     dependencies: tuple[Dependency, ...] = ()
+    schemas: tuple[TopicSchema, ...] = ()
 
     @property
     def directory(self) -> str | None:
@@ -135,7 +148,12 @@ def read_config(path: Path) -> ConfigFile:
     """Read a file. Raises InputError, which names the file and the key."""
     with inside(path):
         known = {key: one.convert for key, one in KEYS.items()} | dict.fromkeys(_NEGATIONS, values.flag)
-        known |= {"service": values.table, "dependency": values.table, "feed": lambda value: value}
+        known |= {
+            "service": values.table,
+            "dependency": values.table,
+            "schema": values.table,
+            "feed": lambda value: value,
+        }
         settings = read_keys(values.read_toml(path), known)
         for negation, key in _NEGATIONS.items():
             if negation in settings:
@@ -143,10 +161,11 @@ def read_config(path: Path) -> ConfigFile:
         services = {name: _service(name, table) for name, table in settings.pop("service", {}).items()}
         feeds = _feeds(settings.pop("feed", []))
         dependencies = read_dependencies(settings.pop("dependency", {}), str(path.parent), KEYS)
+        schemas = tuple(read_schemas(settings.pop("schema", {}), path.parent, KEYS))
         if services and "command" in settings:
             raise InputError("command: with named services, each has its own; put it into a table [service.NAME]")
     settings = {key: _from_folder(path, key, value) for key, value in settings.items()}
-    return ConfigFile(path, settings, services, feeds, dependencies)
+    return ConfigFile(path, settings, services, feeds, dependencies, schemas)
 
 
 def _from_folder(file: Path, key: str, value: Any) -> Any:
@@ -176,16 +195,8 @@ def _feeds(given: object) -> tuple[Feed, ...]:
         with inside("feed"):
             return tuple(map(read_feed, values.words(given)))
     feeds = []
-    for topic, table in given.items():
-        if not is_topic(topic):
-            raise InputError(f"feed {topic!r:.60}: a topic's name has 1 to 249 letters, digits, '.', '_' and '-'")
+    for topic, table in values.topic_tables("feed", given, FEED_KEYS):
         with inside(f"feed.{topic}"):
-            # TOML takes [feed.shop.orders] for a table inside another.
-            keys = values.table(table)
-            inner = {key: one for key, one in keys.items() if isinstance(one, dict) and key not in FEED_KEYS}
-            if len(inner) < len(keys) or not keys:
-                fields = read_keys(keys, FEED_KEYS, KEYS)
-                feed = Feed(topic)
-                feeds.append(replace(feed, per_second=fields.pop("rate", feed.per_second), **fields))
-        feeds += _feeds({f"{topic}.{key}": one for key, one in inner.items()})
+            fields, feed = read_keys(table, FEED_KEYS, KEYS), Feed(topic)
+            feeds.append(replace(feed, per_second=fields.pop("rate", feed.per_second), **fields))
     return tuple(feeds)

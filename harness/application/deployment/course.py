@@ -173,6 +173,7 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
     contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
     ends = [one for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
     ended_us = ends[-1].time_us if ends else execution.cluster.now_us
+    droppable = [contents.ids_of([record], topic, execution.schemas).found[0] for topic, record in course.droppable]
     facts = running_facts(execution, course, [one.time_us for one in ends]) | {
         "gaps": list(kinds),
         "gap_kinds": kinds,
@@ -181,7 +182,7 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         "has_failed": bool(course.failures),
         "doubt": course.environment_gap,
         "exits": [list(one) for one in course.exits] or None,
-        "droppable": contents.hashes(contents.id_of(record) for topic, record in course.droppable) or None,
+        "droppable": contents.hashes(droppable) or None,
         "suspects": [list(one) for one in course.suspects] or None,
         "accepted": list(course.expected.accepted) or None,
         "verified": None if course.verification is None else course.verification.code,

@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
 from fencepost.harness.application.deployment import file_values as values
-from fencepost.harness.application.deployment.addresses import Address, read_address, variable, with_variables
+from fencepost.harness.application.deployment.addresses import Address, expanded_url, read_address, variable
 from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
 from fencepost.harness.application.processes.command import DEPENDENCY, PLACEHOLDERS
 from fencepost.harness.runtime.shell import ShellCommand
@@ -47,7 +47,7 @@ def _variable_name(value: object) -> str:
 
 
 DEPENDENCY_KEYS: dict[str, Convert] = {
-    "address": lambda value: with_variables(values.word(value)),
+    "address": lambda value: expanded_url(values.word(value)),
     "variable": _variable_name,
     **dict.fromkeys(("command", "ready"), values.shell_line),
 }

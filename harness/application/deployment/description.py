@@ -5,10 +5,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple, Self
 
+from fencepost.harness.application.deployment.addresses import Address
 from fencepost.harness.application.deployment.dependencies import Dependency
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.scenarios import Aim
 from fencepost.harness.application.deployment.security import Users
+from fencepost.harness.application.deployment.topic_schemas import TopicSchema
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import LOOPBACK
@@ -67,6 +69,8 @@ class Expectations:
 
     pipelines: tuple[Pipeline, ...] = ()
     key: str = "key"
+    #: The topics whose ids are not at `key`, with their places.
+    topic_keys: Mapping[str, str] = field(default_factory=dict)
     expect: str = "each"
     allow: tuple[str, ...] = ()
     accepted: tuple[str, ...] = ()
@@ -112,6 +116,7 @@ class Service:
 class Deployment:
     """An application with its cluster, its input, and what is expected of it.
 
+    schema_registry: a real one; None for the built-in one.
     setup: is run before the services, without faults.
     duration_us: how long the feeds write; without feeds, when the services are stopped.
     until_caught_up: the services are stopped when their work is done.
@@ -126,6 +131,8 @@ class Deployment:
     services: tuple[Service, ...] = (Service(),)
     feeds: tuple[Feed, ...] = ()
     dependencies: tuple[Dependency, ...] = ()
+    schemas: tuple[TopicSchema, ...] = ()
+    schema_registry: Address | None = None
     setup: ShellCommand | None = None
     duration_us: int | None = None
     until_caught_up: bool = False
@@ -149,6 +156,8 @@ class Deployment:
         """The texts of its environments and addresses that must not be shown or stored."""
         found = [secret for service in self.services for secret in service.command.environment.secrets]
         found += [secret for dependency in self.dependencies for secret in dependency.address.secrets]
+        if self.schema_registry is not None:
+            found += self.schema_registry.secrets
         return found
 
     @property

@@ -12,6 +12,7 @@ from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.histories.text import decoded
+from fencepost.nemesis.core.targets import is_topic
 
 MOST_BYTES = 1 << 20
 #: Converts a value of the file. Its error does not repeat the value, which may be secret.
@@ -30,18 +31,25 @@ _OTHER_WORDS = {
 _FOR_THE_SHELL = re.compile(r"[$`;&|<>()*?\[~#\n]|^\s*(?:\w+=|exec |\. )")
 
 
-def read_toml(path: Path) -> dict[str, Any]:
+def read_text(path: Path, most_bytes: int = MOST_BYTES) -> str:
     """Return the content of a file in UTF-8 or UTF-16, with any line ends."""
     try:
         with path.open("rb") as file:
-            content = file.read(MOST_BYTES + 1)
-        if len(content) > MOST_BYTES:
-            raise InputError(f"it is larger than {MOST_BYTES >> 20} MiB; give the file that describes the services")
-        return tomllib.loads(re.sub(r"\r\n?", "\n", decoded(content)))
+            content = file.read(most_bytes + 1)
+        if len(content) > most_bytes:
+            raise InputError(f"it is larger than {most_bytes >> 20} MiB; check that it is the right file")
+        return re.sub(r"\r\n?", "\n", decoded(content))
     except OSError as error:
         raise InputError(f"it cannot be read: {error.strerror}") from None
     except UnicodeDecodeError:
         raise InputError("it is not text in UTF-8; save it in that encoding") from None
+
+
+def read_toml(path: Path) -> dict[str, Any]:
+    """Return the tables of a file."""
+    content = read_text(path)
+    try:
+        return tomllib.loads(content)
     except (RecursionError, ValueError) as error:
         raise InputError(f"it is not valid TOML: {error!s:.150}; check the quotes and brackets there") from None
 
@@ -81,6 +89,22 @@ def table(value: object) -> dict[str, object]:
     if not isinstance(value, dict):
         raise InputError("it must be a table with a name, such as [service.billing] or [feed.orders]")
     return value
+
+
+def topic_tables(kind: str, given: object, known: Collection[str]) -> Iterator[tuple[str, dict[str, object]]]:
+    """Yield the topic and the content of each `[KIND.TOPIC]`. TOML takes a name with dots for nested tables.
+
+    known: the keys of such a table.
+    """
+    for topic, content in table(given).items():
+        if not is_topic(topic):
+            raise InputError(f"{kind} {topic!r:.60}: a topic's name has 1 to 249 letters, digits, '.', '_' and '-'")
+        if not isinstance(content, dict):
+            raise InputError(f"{kind}.{topic}: it must be a table with a name, such as [{kind}.orders]")
+        inner = {key: one for key, one in content.items() if isinstance(one, dict) and key not in known}
+        if len(inner) < len(content) or not content:
+            yield topic, content
+        yield from topic_tables(kind, {f"{topic}.{key}": one for key, one in inner.items()}, known)
 
 
 def text(value: object) -> str:

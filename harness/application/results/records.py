@@ -9,9 +9,11 @@ from fencepost.checkers.kafka.application.baseline import IDS, by_key
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.checkers.kafka.application.rules import KEY_ORDER
 from fencepost.harness.application.deployment.course import Course, Outputs
+from fencepost.harness.payloads.ids import WHOLE_KEY
 from fencepost.harness.wire.contents import UNREADABLE, ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.vocabulary import AppProduce
 
 _MAX_CHARACTERS = 60
 
@@ -62,7 +64,9 @@ def keys_of(execution: WireExecution, course: Course, records: Sequence[str]) ->
         with suppress(IndexError, *UNREADABLE):
             if place:
                 record = execution.records_of(batch)[int(place)]
-                own_id = contents.id_of(record) if contents.id_topics and contents.id_field != "key" else None
+                own_id, topic = None, _topic_of_batch(execution, batch)
+                if contents.id_topics and contents.place_in(topic) != WHOLE_KEY:
+                    [own_id] = contents.ids_of([record], topic, execution.schemas).found
                 found[name] = _text(record.key) + ("" if own_id is None else f" (id {_text(own_id)})")
     hashes = {name for name in records if "#" not in name}
     if hashes:
@@ -73,6 +77,11 @@ def keys_of(execution: WireExecution, course: Course, records: Sequence[str]) ->
             if not hashes:
                 break
     return list(dict.fromkeys(found[name] for name in records if name in found))
+
+
+def _topic_of_batch(execution: WireExecution, batch: str) -> str:
+    sends = (one for one in execution.recorder.events if isinstance(one, AppProduce) and one.batch == batch)
+    return next((topic_of(one.key) for one in sends), "")
 
 
 def _candidates(execution: WireExecution, course: Course) -> Iterator[bytes | None]:

@@ -21,7 +21,6 @@ from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.running.plan import Plan, Run, run_directory
 from fencepost.harness.application.running.real_time import set_up
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.spec import Topic
 from fencepost.histories import vocabulary as ev
@@ -32,7 +31,7 @@ _RECORDS, _MOST_STARTS = 20, 4
 #: How long nothing new must have happened: before the next step; before the end; before that if the input is not
 #: committed, which Kafka Streams does every 30 s; and if the application has neither read nor written.
 _STEP_S, _END_S, _COMMIT_S, _START_S = 3, 8, 35, 120
-_ID_FIELDS = ("key", "header:id", "json:id")
+_ID_FIELDS = ("key", "header:id", "json:id", "avro:id", "protobuf:id")
 #: The usual names of topics that a framework creates for itself, and of those for failed records.
 _INTERNAL = re.compile(r"^__|changelog|repartition")
 _FOR_FAILURES = re.compile(r"(?:^|[._-])(?:dlt|dlq|dead|retry|retries)", re.IGNORECASE)
@@ -136,7 +135,11 @@ class _Observer:
             seen.fed = [topic for topic in seen.fed if topic in self._inputs]
         records = {topic: [one for *_, one in read_client_records(self._server, topic)] for topic in sorted(used)}
         inputs, outputs = sorted(used & seen.read & self._inputs), sorted((used & seen.written) - self._inputs)
-        by_key = {key: _pipelines(records, inputs, outputs, key) for key in (deployment.expected.key, *_ID_FIELDS)}
+        by_key = {}
+        for key in (deployment.expected.key, *_ID_FIELDS):
+            spec = ContentSpec(id_field=key, id_fields=deployment.expected.topic_keys)
+            ids = {topic: Counter(spec.ids_of(own, topic, execution.schemas).found) for topic, own in records.items()}
+            by_key[key] = _pipelines(ids, inputs, outputs)
         seen.key, seen.pipelines = max(by_key.items(), key=lambda item: len(item[1]))
         matched = {topic for pipeline in seen.pipelines for side in pipeline for topic in side}
         others = tuple(topic for topic in outputs if topic not in matched)
@@ -211,10 +214,9 @@ def _topic(partition: str) -> str:
 
 
 def _pipelines(
-    records: Mapping[str, Sequence[ClientRecord]], inputs: Sequence[str], outputs: Sequence[str], key: str
+    ids: Mapping[str, Counter[bytes | None]], inputs: Sequence[str], outputs: Sequence[str]
 ) -> list[Pipeline]:
-    """Return the pipelines that hold if `key` says where the ids are."""
-    ids = {topic: Counter(map(ContentSpec(id_field=key).id_of, own)) for topic, own in records.items()}
+    """Return the pipelines that hold if the topics have these ids."""
     by_sources: dict[tuple[str, ...], list[str]] = {}
     for output in outputs:
         if sources := tuple(topic for topic in inputs if ids[topic] & ids[output]):

@@ -48,7 +48,15 @@ CLUSTER = (
         "with commas. It is empty for --input-ids or --output-ids.",
         multiple=True,
     ),
-    Option("--key", Text("key|value|header:NAME|json:FIELD"), "With --pipeline: where records have that id.", "key"),
+    Option(
+        "--key",
+        Text("[TOPIC=]PLACE"),
+        "With --pipeline: where records have that id: key, value, header:NAME, json:FIELD, avro:FIELD or "
+        "protobuf:FIELD.",
+        "key",
+        multiple=True,
+    ),
+    Option("--schema-registry", Text("URL"), "The one for FENCEPOST_SCHEMA_REGISTRY_URL.", "a built-in one"),
     Option("--allow", Text("losses|duplicates|reordering|skips[:TOPIC]"), "Accept these.", multiple=True),
     Option("--recover-within", TIME, "The time for progress after the faults.", "from the clients' timeouts"),
     Option("--instances", IntRange(1, 2), "Number of application instances. Some scenarios get 2.", default=1),
@@ -94,7 +102,7 @@ campaign_options = declared(*CAMPAIGN)
 _AS_GIVEN = (
     *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
     *("expect", "verify", "input_ids", "output_ids", "first_broker_id", "tls", "client_certs", "users"),
-    *("key", "instances", "setup", "restarts", "until_caught_up", "feeds"),
+    *("key", "schema_registry", "instances", "setup", "restarts", "until_caught_up", "feeds"),
 )
 _TIMES = ("recover_within", "timeout", "duration", "grace_period")
 SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
@@ -334,9 +342,14 @@ def cluster(**options: Any) -> int:
         servers = list(map(live.servers_of, range(instances)))
         if as_json:
             addresses = {"bootstrap_servers": servers[0], "instances": servers, "control_url": live.control_url}
+            if deployment.schema_registry is None:
+                addresses["schema_registry_url"] = live.schema_registry_url
             say(json.dumps(addresses | live.security.fields))
         else:
-            say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), *map("=".join, live.variables.items()))
+            # The URL of a real registry may hold a secret.
+            given = live.registry.variables if deployment.schema_registry else {}
+            variables = [f"{name}={value}" for name, value in live.variables.items() if name not in given]
+            say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), *variables)
             say("Type a fault, `help` or `quit`.")
         converse(live, Printer(sys.stderr if as_json else None))
     with Progress() as progress:
@@ -356,7 +369,7 @@ def read_deployment(
     if words:
         typed.append("command")
     deployment = describe(arguments | {"command": words or (file and file.settings.get("command"))}, file, typed)
-    if options["key"] is not None and not deployment.expected.pipelines:
+    if options["key"] and not deployment.expected.pipelines:
         raise InputError("--key: use it with --pipeline")
     if (host := deployment.cluster.host) in ("0.0.0.0", "::") and deployment.cluster.advertised_host is None:
         remark(f"--host {host}: clients in a container cannot reach that address; give --advertised-host too")

@@ -46,7 +46,9 @@ def write_file(plan: Plan, options: Mapping[str, Any]) -> int:
         seen.failures.append("the command read and wrote no topic; the cluster's address is in KAFKA_BOOTSTRAP_SERVERS")
         _print(None, seen, options)
         return EXIT_UNKNOWN
-    with output_tail.hiding([*plan.deployment.cluster.users.passwords.values(), *output_tail.inherited_secrets()]):
+    with output_tail.hiding(
+        [*plan.deployment.cluster.users.passwords.values(), *plan.deployment.secrets, *output_tail.inherited_secrets()]
+    ):
         text = "".join(f"{line}\n" for line in _lines(plan.deployment, seen, options))
     try:
         with path.open("x", encoding="utf-8", errors="replace") as file:

@@ -24,7 +24,14 @@ _TIME_LIMIT_US = 300_000_000
 _VIRTUAL_FAILURES = 3
 _MOST_JOBS, _JOBS_PER_CPU = 12, 3
 #: The options of `exec` that the driver protocol decides, with the values that stand for "not given".
-_FIXED: dict[str, Any] = {"topics": (), "pipelines": (), "key": None, "allow": (), "instances": 1}
+_FIXED: dict[str, Any] = {
+    "topics": (),
+    "pipelines": (),
+    "key": None,
+    "schema_registry": None,
+    "allow": (),
+    "instances": 1,
+}
 #: Those whose defaults differ here.
 _OWN = (
     Option("--runs", IntRange(1, 50), "Number of seeds, after one run without faults.", "as many as fit"),

@@ -1,0 +1,56 @@
+"""Sends one HTTP request to an address of the user's, and to no other: it follows no redirect, and uses no proxy."""
+
+import base64
+import contextlib
+import http.client
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+from urllib.parse import quote, unquote_to_bytes
+
+from fencepost.harness.application.deployment.addresses import Address, read_address
+from fencepost.histories.errors import InputError
+
+MOST_RESPONSE_BYTES = 8 << 20
+
+
+class NoResponseError(Exception):
+    """A request got no whole response, and may have taken effect. The message has nothing of the request."""
+
+
+class Request(NamedTuple):
+    """An HTTP request.
+
+    target: its path and its query.
+    """
+
+    method: str
+    target: str
+    headers: Mapping[str, str]
+    body: bytes | None
+
+
+def read_url(text: str) -> Address:
+    """Read a URL of HTTP. Raises InputError."""
+    with contextlib.suppress(InputError):
+        if (address := read_address(text)).scheme in ("http", "https"):
+            return address
+    raise InputError("it must be a URL with a fixed host, such as http://localhost:8080; percent-encode a password")
+
+
+@contextlib.contextmanager
+def response_to(address: Address, request: Request, timeout_s: float) -> Iterator[http.client.HTTPResponse]:
+    """Yield the response. A login in the address is sent as basic authentication. Raises NoResponseError."""
+    headers = {name: value.encode(errors="replace") for name, value in request.headers.items()}
+    if address.login:
+        headers["Authorization"] = b"Basic " + base64.b64encode(unquote_to_bytes(address.login))
+    target = quote("/" + request.target.removeprefix("/"), safe="%/?&=:@!$'()*+,;", errors="replace")
+    connect = http.client.HTTPSConnection if address.scheme == "https" else http.client.HTTPConnection
+    try:
+        with contextlib.closing(connect(address.host, address.port, timeout=timeout_s)) as connection:
+            connection.request(request.method, target, request.body, headers)
+            with connection.getresponse() as response:
+                yield response
+    except TimeoutError:
+        raise NoResponseError(f"no response within {timeout_s:g} s") from None
+    except (OSError, http.client.HTTPException) as error:
+        raise NoResponseError(getattr(error, "strerror", None) or "no valid response") from None

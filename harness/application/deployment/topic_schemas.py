@@ -1,0 +1,80 @@
+"""`[schema.TOPIC]`: the files with the schemas of a topic's keys and values. All functions raise InputError."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from fencepost.harness.application.deployment import file_values as values
+from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
+from fencepost.harness.payloads.coding import normalized
+from fencepost.harness.payloads.schemas import Format, PayloadError, Schema
+from fencepost.histories.errors import InputError
+
+MOST_NESTED = 30
+SCHEMA_KEYS: dict[str, Convert] = {"key": values.word, "value": values.word, "framed": values.flag}
+_FORMATS = {".avsc": Format.AVRO, ".proto": Format.PROTOBUF, ".json": Format.JSON}
+
+
+@dataclass(frozen=True, slots=True)
+class TopicSchema:
+    """The schema of one part of a topic's records.
+
+    part: key or value.
+    is_framed: the records have the framing of a schema registry.
+    """
+
+    topic: str
+    part: str
+    schema: Schema
+    is_framed: bool = True
+
+    @property
+    def subject(self) -> str:
+        """Its name in a registry."""
+        return f"{self.topic}-{self.part}"
+
+
+def read_schemas(given: object, folder: Path, outer: Collection[str]) -> Iterator[TopicSchema]:
+    """Read the tables.
+
+    outer: the keys that belong at the top of the file.
+    """
+    for topic, table in values.topic_tables("schema", given, SCHEMA_KEYS):
+        with inside(f"schema.{topic}"):
+            keys = read_keys(table, SCHEMA_KEYS, outer)
+            is_framed = keys.pop("framed", True)
+            if not keys:
+                raise InputError('it names no file; add one, such as value = "order.avsc"')
+            for part, text in keys.items():
+                name, _, message = text.partition("#")
+                with inside(name):
+                    yield TopicSchema(topic, part, _read_schema(folder / name, message, folder), is_framed)
+
+
+def _read_schema(path: Path, message: str, folder: Path) -> Schema:
+    if (kind := _FORMATS.get(path.suffix.lower())) is None:
+        raise InputError("the name must end in .avsc for Avro, .proto for Protobuf, or .json for JSON Schema")
+    try:
+        if kind is Format.PROTOBUF:
+            from fencepost.harness.payloads.protobuf import indexes_of
+
+            roots = [path.parent, *(one for one in path.parents if one.is_relative_to(folder))]
+            indexes_of(schema := replace(_with_imports(path, roots), message=message))
+        else:
+            normalized(schema := Schema(kind, values.read_text(path)))
+    except PayloadError as error:
+        raise InputError(str(error)) from None
+    return schema
+
+
+def _with_imports(path: Path, roots: list[Path], depth: int = 0) -> Schema:
+    from fencepost.harness.payloads.protobuf import imports_in
+
+    if depth > MOST_NESTED:
+        raise InputError(f"its imports form a cycle, or are nested more than {MOST_NESTED} deep")
+    source, references = values.read_text(path), []
+    for name in imports_in(source):
+        if (found := next((root / name for root in roots if (root / name).is_file()), None)) is None:
+            raise InputError(f"the import {name!r:.80} was not found; put it beside the schema")
+        references.append((name, _with_imports(found, roots, depth + 1)))
+    return Schema(Format.PROTOBUF, source, tuple(references))

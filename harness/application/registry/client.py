@@ -1,0 +1,108 @@
+"""Fencepost's own use of the schema registry. It never writes to a real one."""
+
+import json
+from collections.abc import Mapping, Sequence
+from http import HTTPStatus
+from typing import Any
+
+from fencepost.harness.application.deployment.addresses import Address, url_text
+from fencepost.harness.application.deployment.file_values import inside
+from fencepost.harness.application.deployment.http_requests import (
+    MOST_RESPONSE_BYTES,
+    NoResponseError,
+    Request,
+    response_to,
+)
+from fencepost.harness.application.deployment.topic_schemas import MOST_NESTED, TopicSchema
+from fencepost.harness.application.processes.command import SCHEMA_REGISTRY
+from fencepost.harness.application.registry.server import CONTENT_TYPE, RegistryServer
+from fencepost.harness.application.registry.subjects import Subjects
+from fencepost.harness.payloads.coding import Encoder, normalized
+from fencepost.harness.payloads.schemas import Format, PayloadError, Schema
+from fencepost.histories.errors import InputError
+
+_TIMEOUT_S = 10
+
+
+class Registry:
+    """The registry of one run. It still answers Fencepost after `close`. Raises InputError.
+
+    address: that of a real one; None for the built-in one, which begins with `schemas`.
+    listens: the built-in one serves the user's commands.
+    variables: lead these to it.
+    """
+
+    def __init__(self, address: Address | None, schemas: Sequence[TopicSchema], listens: bool) -> None:
+        self._address, self._subjects = address, Subjects()
+        #: Why the real one cannot be reached. Each further attempt could take the whole timeout.
+        self._outage: str | None = None
+        if address is None:
+            for one in schemas:
+                self.encoder(one)
+        self._server = RegistryServer(self._subjects) if listens and address is None else None
+        url = address.whole if address else self._server.url if self._server else None
+        self.variables = {} if url is None else {SCHEMA_REGISTRY: url}
+
+    def close(self) -> None:
+        """Stop listening."""
+        if self._server is not None:
+            self._server.close()
+
+    def fetch(self, key: str) -> Schema:
+        """Return the schema with this id or GUID. Raises PayloadError."""
+        try:
+            return normalized(self._read(f"/schemas/{'ids' if key.isdecimal() else 'guids'}/{key}", f"schema {key}"))
+        except (AttributeError, KeyError, TypeError, ValueError):
+            raise PayloadError(f"the answer of {self._address} for schema {key} is not that of a registry") from None
+
+    def encoder(self, given: TopicSchema) -> Encoder:
+        """Return what writes the records of a feed. Raises InputError if a real registry lacks the schema."""
+        if not given.is_framed:
+            return Encoder(given.schema, None)
+        with inside(f"schema.{given.topic}"):
+            try:
+                return Encoder(given.schema, int(self._registered(given.subject, given.schema)["id"]))
+            except PayloadError as error:
+                raise InputError(f"{error}; check --schema-registry, and register the schema there first") from None
+            except (KeyError, TypeError, ValueError):
+                raise InputError(f"{self._address} does not answer as a registry; check --schema-registry") from None
+
+    def _read(self, path: str, what: str, depth: int = 0) -> Schema:
+        if depth > MOST_NESTED:
+            raise PayloadError(f"the references of {what} are nested more than {MOST_NESTED} deep")
+        data, references = self._ask("GET", path, {}, what), []
+        for one in data.get("references") or ():
+            version = f"{_path_of(one['subject'])}/versions/{int(one['version'])}"
+            references.append((str(one["name"]), self._read(version, what, depth + 1)))
+        return Schema(Format(data.get("schemaType") or Format.AVRO), str(data["schema"]), tuple(references))
+
+    def _registered(self, subject: str, schema: Schema) -> Any:
+        """A reference has its name as its subject, as with Confluent's serializers."""
+        references = [
+            {"name": name, "subject": name, "version": self._registered(name, one)["version"]}
+            for name, one in schema.references
+        ]
+        body = {"schemaType": schema.format, "schema": schema.text, "references": references}
+        path = _path_of(subject) + ("/versions" if self._address is None else "")
+        return self._ask("POST", path, body, f"the schema of {subject}")
+
+    def _ask(self, method: str, path: str, body: Mapping[str, Any], what: str) -> Any:
+        if (address := self._address) is None:
+            return self._subjects.answer(method, path, body)
+        if self._outage is not None:
+            raise PayloadError(self._outage)
+        base, mark, query = address.after.partition("?")
+        content = json.dumps(body).encode() if body else None
+        request = Request(method, base.rstrip("/") + path + mark + query, {"Content-Type": CONTENT_TYPE}, content)
+        try:
+            with response_to(address, request, _TIMEOUT_S) as response:
+                if response.status != HTTPStatus.OK:
+                    raise PayloadError(f"the registry at {address} answered status {response.status} for {what}")
+                return json.loads(response.read(MOST_RESPONSE_BYTES))
+        except NoResponseError as error:
+            self._outage = f"the registry at {address} cannot be reached ({error})"
+            raise PayloadError(self._outage) from None
+
+
+def _path_of(subject: str) -> str:
+    return f"/subjects/{url_text(subject)}"

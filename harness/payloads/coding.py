@@ -1,0 +1,83 @@
+"""Turns a key or a value into data, and back. All functions raise PayloadError.
+
+The libraries of Avro and Protobuf are loaded only when a record needs them.
+"""
+
+import json
+from dataclasses import dataclass, replace
+
+from fencepost.harness.payloads import framing
+from fencepost.harness.payloads.schemas import Format, KnownSchemas, PayloadError, Schema
+
+
+def from_json(text: str | bytes) -> object:
+    """Parse JSON."""
+    try:
+        return json.loads(text)
+    except (RecursionError, ValueError):
+        raise PayloadError("it is not JSON") from None
+
+
+def decode(data: bytes, expected: Format, subject: str, schemas: KnownSchemas) -> object:
+    """Return the data of a key or a value.
+
+    subject: `TOPIC-key` or `TOPIC-value`. If that has a known schema, there is no framing.
+    """
+    if expected is Format.JSON:
+        try:
+            return from_json(data)
+        except PayloadError:
+            return from_json(framing.unframed(data)[1] if framing.is_framed(data) else data)
+    key, body = (subject, data) if subject in schemas.known else framing.unframed(data)
+    schema = schemas.get(key)
+    if schema.format is not expected:
+        raise PayloadError(f"its schema is {schema.format.lower()}, not {expected.lower()}")
+    if expected is Format.AVRO:
+        from fencepost.harness.payloads import avro
+
+        return avro.decode(schema, body)
+    from fencepost.harness.payloads import protobuf
+
+    indexes, body = (protobuf.indexes_of(schema), body) if key == subject else framing.read_indexes(body)
+    return protobuf.decode(schema, indexes, body)
+
+
+def normalized(schema: Schema) -> Schema:
+    """Check a schema, and return it in a form that does not depend on its layout, and needs no compiler."""
+    if schema.format is Format.PROTOBUF:
+        from fencepost.harness.payloads import protobuf
+
+        references = tuple((name, normalized(one)) for name, one in schema.references)
+        return replace(schema, text=protobuf.serialized(schema), references=references)
+    if schema.format is Format.AVRO:
+        from fencepost.harness.payloads import avro
+
+        avro.parsed(schema)
+    return replace(schema, text=json.dumps(from_json(schema.text), sort_keys=True))
+
+
+@dataclass(frozen=True, slots=True)
+class Encoder:
+    """Writes keys or values with a schema.
+
+    schema_id: the registry's; None for no framing.
+    """
+
+    schema: Schema
+    schema_id: int | None
+
+    def encode(self, text: str) -> bytes:
+        """Encode JSON. Any other text stands for a string, as a key often is."""
+        head = b"" if self.schema_id is None else framing.frame(self.schema_id)
+        if self.schema.format is Format.JSON:
+            return head + text.encode(errors="replace")
+        datum = from_json(text) if text.lstrip().startswith(("{", "[", '"')) else text
+        if self.schema.format is Format.AVRO:
+            from fencepost.harness.payloads import avro
+
+            return head + avro.encode(self.schema, datum)
+        from fencepost.harness.payloads import protobuf
+
+        if head:
+            head += framing.written_indexes(protobuf.indexes_of(self.schema))
+        return head + protobuf.encode(self.schema, datum)

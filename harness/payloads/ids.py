@@ -1,0 +1,86 @@
+"""Where a record has the id that relates it to others."""
+
+import json
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Protocol
+
+from fencepost.harness.payloads.coding import decode
+from fencepost.harness.payloads.schemas import Format, KnownSchemas, PayloadError
+from fencepost.histories.errors import InputError
+
+PLACES = "key, value, header:NAME, json:FIELD, avro:FIELD or protobuf:FIELD"
+
+
+class Record(Protocol):
+    """The parts of a record that can have its id."""
+
+    @property
+    def key(self) -> bytes | None: ...
+
+    @property
+    def value(self) -> bytes | None: ...
+
+    @property
+    def headers(self) -> Sequence[tuple[bytes, bytes | None]]: ...
+
+
+@dataclass(frozen=True, slots=True)
+class IdPlace:
+    """A value of `--key`.
+
+    part: key, value or header.
+    format: that of the part, if the id is inside it.
+    name: that of the header, or the path to the field.
+    """
+
+    part: str
+    format: Format | None = None
+    name: str = ""
+
+    def id_of(self, record: Record, topic: str, schemas: KnownSchemas) -> bytes | None:
+        """Return the id as a command would print it, or None if its part is missing. Raises PayloadError."""
+        if self.part == "header":
+            return dict(record.headers).get(self.name.encode())
+        data = record.key if self.part == "key" else record.value
+        if data is None or self.format is None:
+            return data
+        framing = dict(record.headers).get(f"__{self.part}_schema_id".encode()) or b""
+        found = field_of(decode(framing + data, self.format, f"{topic}-{self.part}", schemas), self.name)
+        if found is None:
+            raise PayloadError(f"its field {self.name} is null")
+        return found if isinstance(found, bytes) else as_text(found).encode(errors="replace")
+
+
+WHOLE_KEY = IdPlace("key")
+
+
+@lru_cache(maxsize=256)
+def read_place(text: str) -> IdPlace:
+    """Read a value of `--key` without its topic. Raises InputError."""
+    if text in ("key", "value"):
+        return IdPlace(text)
+    if found := re.fullmatch(r"header:(.+)", text):
+        return IdPlace("header", name=found[1])
+    if found := re.fullmatch(r"(?:(key)-)?(json|avro|protobuf):(.+)", text):
+        return IdPlace(found[1] or "value", Format(found[2].upper()), found[3])
+    raise InputError(f"key {text!r:.60}: it must be {PLACES}; put TOPIC= before it for one topic")
+
+
+def field_of(datum: object, path: str) -> object:
+    """Return a field such as `order.lines.0.id`; `.` is the whole. Raises PayloadError."""
+    for name in filter(None, path.split(".")):
+        if isinstance(datum, list):
+            datum = {str(index): one for index, one in enumerate(datum)}
+        if not isinstance(datum, dict) or name not in datum:
+            raise PayloadError(f"it has no field {path}")
+        datum = datum[name]
+    return datum
+
+
+def as_text(datum: object) -> str:
+    """Return a field as text, so that the number 7 and the string "7" are the same id."""
+    is_json = datum is None or isinstance(datum, dict | list | int | float)
+    return json.dumps(datum, sort_keys=True, default=str) if is_json else str(datum)
