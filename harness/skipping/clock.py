@@ -233,7 +233,8 @@ class _Mover:
 
     def _review(self) -> None:
         self._reviewed_ns = self._looked_ns
-        self.threads.find()
+        if self.threads.newest_id() != self._newest_id:
+            self.threads.find()
         is_stuck = self._looked_ns > self._moved_ns + _LONGEST_STANDSTILL_NS and self.threads.is_busy()
         self._set_reason(self._why_real_time() or ("a thread neither ran nor slept" if is_stuck else None))
 

@@ -1,6 +1,6 @@
-/* An event loop with a timer of 1 ms, like that of KafkaJS, would need Fencepost a thousand times for each second. So a
- * thread that is woken while all others sleep may move the clock itself, up to a time that Fencepost gives it. That ends
- * with any call that can wake another thread: those here, and those in outside.c. */
+/* KafkaJS and librdkafka have timers of 1 ms, which would need Fencepost a thousand times for each second. So a thread
+ * that is woken while all others sleep may move the clock itself, up to a time that Fencepost gives it. That ends with
+ * a call that can wake another thread: those here, and those in outside.c. */
 #include "clock.h"
 
 #include <pthread.h>

@@ -79,7 +79,13 @@ static int64_t end_of(Time timeout) { return timeout ? after(timeout) : NEVER; }
 
 static int64_t after_ms(int ms) { return ms < 0 ? NEVER : now_ns() + ms * INT64_C(1000000); }
 
+static int jump_unless(int ready, int64_t due_ns) {
+    if (!ready) jump_to(due_ns);
+    return ready;
+}
+
 static int poll_until(int64_t due_ns, struct pollfd *files, nfds_t count, const sigset_t *mask) {
+    if (is_alone_until(due_ns)) return jump_unless(REAL(ppoll)(files, count, &(struct timespec){0}, mask), due_ns);
     return POLL(due_ns, mask, REAL(ppoll)(files, count, &own.limit, &during));
 }
 
@@ -103,11 +109,7 @@ int __ppoll_chk(struct pollfd *files, nfds_t count, Time timeout, const sigset_t
 }
 
 static int epoll_until(int64_t due_ns, int file, struct epoll_event *events, int count, const sigset_t *mask) {
-    if (is_alone_until(due_ns)) {
-        int ready = REAL(epoll_pwait)(file, events, count, 0, mask);
-        if (!ready) jump_to(due_ns);
-        return ready;
-    }
+    if (is_alone_until(due_ns)) return jump_unless(REAL(epoll_pwait)(file, events, count, 0, mask), due_ns);
     return POLL(due_ns, mask, REAL(epoll_pwait)(file, events, count, own.limit.tv_sec ? -1 : 0, &during));
 }
 
@@ -189,7 +191,14 @@ unsigned sleep(unsigned seconds) {
 #define UNTIL(clock, function, ...) WAIT(time, at(clock, time), REAL(function)(__VA_ARGS__, limit))
 #define UNTIL_WALL(...) UNTIL(CLOCK_REALTIME, __VA_ARGS__)
 
+/* While all other threads sleep, none can signal a condition. */
+static void jump_if_alone(Time time) {
+    int64_t due_ns = page && is_valid(time) ? at(clock_near(time), time) : NEVER;
+    if (due_ns != NEVER && is_alone_until(due_ns)) jump_to(due_ns);
+}
+
 int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *lock, Time time) {
+    jump_if_alone(time);
     return UNTIL(clock_near(time), pthread_cond_timedwait, condition, lock);
 }
 
@@ -227,7 +236,10 @@ int pthread_clockjoin_np(pthread_t thread, void **value, clockid_t clock, Time t
     return UNTIL(clock, pthread_clockjoin_np, thread, value, clock);
 }
 
-int cnd_timedwait(cnd_t *condition, mtx_t *lock, Time time) { return UNTIL_WALL(cnd_timedwait, condition, lock); }
+int cnd_timedwait(cnd_t *condition, mtx_t *lock, Time time) {
+    jump_if_alone(time);
+    return UNTIL_WALL(cnd_timedwait, condition, lock);
+}
 
 int mtx_timedlock(mtx_t *lock, Time time) { return UNTIL_WALL(mtx_timedlock, lock); }
 
