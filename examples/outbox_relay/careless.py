@@ -18,4 +18,4 @@ while rows := database.execute("SELECT id, payload FROM outbox ORDER BY id LIMIT
     for event_id, payload in rows:
         time.sleep(0.04)
         producer.produce("events", key=str(event_id), value=payload)
-    producer.flush()
+        producer.flush()

@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.conformance, pytest.mark.skipif(not shutil.which("mvn"
 def test_the_example_survives_a_crash(example: str, pipeline: str, tmp_path: Path) -> None:
     folder = shutil.copytree(ROOT / "examples" / example, tmp_path / example)
     subprocess.run(["mvn", "-B", "-q", "--strict-checksums", "package"], cwd=folder, check=True, timeout=900)
-    command = [sys.executable, "-m", "fencepost", "exec", "--json", "--schedule", "crash-before-commit"]
+    command = [sys.executable, "-m", "fencepost", "exec", "--json", "--skip-waits", "--schedule", "crash-before-commit"]
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=1800)
     assert done.stdout, done.stderr
     result = json.loads(done.stdout)

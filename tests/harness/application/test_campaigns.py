@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 from command_line import Command, in_process
+from skipped_waits import needs_skipping
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
@@ -56,6 +57,7 @@ while not consumer.poll(0.1):
 consumer.commit(asynchronous=False)
 time.sleep(600)
 """
+REAL_TIME = "--no-skip-waits"
 AS_PIPELINE = ("--pipeline", "orders:invoices", "--allow", "duplicates")
 
 
@@ -72,8 +74,8 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
     return in_process(monkeypatch, capfd)
 
 
-def executed(fencepost: Command, *arguments: object) -> tuple[int, dict[str, Any]]:
-    code, out, _ = fencepost("exec", "--json", "--topic", "orders:1", *arguments)
+def executed(fencepost: Command, *arguments: object, clock: str = "--skip-waits") -> tuple[int, dict[str, Any]]:
+    code, out, _ = fencepost("exec", "--json", clock, "--topic", "orders:1", *arguments)
     return code, json.loads(out)
 
 
@@ -137,7 +139,15 @@ def test_a_campaign_is_resumed_only_with_the_same_command(fencepost: Command) ->
     assert (code, rest["done"], 0 < first["done"] < 4) == (0, 4, True)
     assert len(Path("runs").read_text()) == 4 + 2  # each command begins with a run without faults
     other = fencepost(
-        "exec", "--topic", "orders:1", *options, "--time-limit", "1ms", "--resume", *program(PRODUCER, "1")
+        "exec",
+        "--skip-waits",
+        "--topic",
+        "orders:1",
+        *options,
+        "--time-limit",
+        "1ms",
+        "--resume",
+        *program(PRODUCER, "1"),
     )
     assert "had no interrupted campaign with these options" in " ".join(other[2].split())
 
@@ -170,7 +180,13 @@ def test_the_output_says_that_a_run_was_repeated(fencepost: Command) -> None:
 @pytest.mark.parametrize(("late_runs", "code"), [((1,), 0), ((1, 2), 2)])
 def test_a_run_whose_cluster_stood_still_is_repeated_once(fencepost: Command, late_runs: tuple[int], code: int) -> None:
     found, data = executed(
-        fencepost, "--runs", 1, "--schedule", "lost-ack", *program(stopping_the_cluster(late_runs), "true")
+        fencepost,
+        "--runs",
+        1,
+        "--schedule",
+        "lost-ack",
+        *program(stopping_the_cluster(late_runs), "true"),
+        clock=REAL_TIME,
     )
     assert (found, data["runs"][0]["repeated_for_load"], Path("runs").read_text()) == (code, True, "xxx")
 
@@ -236,10 +252,30 @@ def test_a_stall_on_a_busy_machine_is_unknown(
 ) -> None:
     monkeypatch.setattr(real_supervisor, "_cpu_wait_s", lambda _: wait_s)
     _, data = executed(
-        fencepost, "--feed", "orders:20/s", "--duration", "1s", "--recover-within", "2s", *program(STUCK)
+        fencepost,
+        "--feed",
+        "orders:20/s",
+        "--duration",
+        "1s",
+        "--recover-within",
+        "2s",
+        *program(STUCK),
+        clock=REAL_TIME,
     )
     assert (data["verdict"], "waited for a CPU" in str(data["gaps"])) == (verdict, verdict == "unknown")
     assert json.loads(fencepost("check", data["run_directory"], "--json")[1])["verdict"] == verdict
+
+
+@needs_skipping
+def test_waiting_for_a_cpu_excuses_no_stall_if_waits_are_skipped(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(real_supervisor, "_cpu_wait_s", lambda _: 5.0)
+    _, data = executed(
+        fencepost, "--feed", "orders:20/s", "--duration", "1s", "--recover-within", "2s", *program(STUCK)
+    )
+    assert data["verdict"] == "invalid"
+    assert "a thread waits" in str(data["application"]["waits"])
 
 
 @pytest.mark.soak
@@ -274,7 +310,9 @@ def test_progress_is_demanded_while_a_broker_is_down_if_the_rest_suffices(
     fencepost: Command, replicas: int, verdict: str
 ) -> None:
     options = ("--topic", f"orders:1:{replicas}", "--feed", "orders:20/s", "--duration", "1s", "--recover-within", "3s")
-    _, out, _ = fencepost("exec", "--json", *options, "--schedule", "broker-stays-down", *program(STUCK))
+    _, out, _ = fencepost(
+        "exec", "--json", "--skip-waits", *options, "--schedule", "broker-stays-down", *program(STUCK)
+    )
     assert json.loads(out)["verdict"] == verdict
 
 

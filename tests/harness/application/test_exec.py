@@ -81,7 +81,7 @@ def test_allowed_duplicates_pass_and_records_can_be_left_out(fencepost: Command)
     ],
 )
 def test_a_run_without_evidence_is_unknown_also_later(fencepost: Command, arguments: tuple[str, ...], gap: str) -> None:
-    code, data = executed(fencepost, *arguments)
+    code, data = executed(fencepost, "--skip-waits", *arguments)
     assert (code, fencepost("check", data["run_directory"])[0]) == (2, 2)
     assert gap in " ".join(data["evidence"]["gaps"])
 
@@ -279,9 +279,11 @@ def test_librdkafka_writes_twice_despite_idempotence(fencepost: Command) -> None
 
 @pytest.mark.soak
 @pytest.mark.parametrize(("example", "verdict"), [("careless.py", "invalid"), ("careful.py", "valid")])
-def test_the_examples(fencepost: Command, example: str, verdict: str) -> None:
+@pytest.mark.parametrize("clock", ["--skip-waits", "--no-skip-waits"])
+def test_the_examples(fencepost: Command, example: str, verdict: str, clock: str) -> None:
     _, out, _ = fencepost(
         "exec",
+        clock,
         "--json",
         "--topic",
         "orders:2",

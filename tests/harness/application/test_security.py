@@ -65,7 +65,8 @@ def test_a_client_works_through_a_failover_and_leaves_no_secret(
     fencepost: Command, library: str, mechanism: str, options: tuple[str, ...]
 ) -> None:
     common = ("--json", "--topic", "orders", "--junit", "junit.xml", "--timeout", "3m")
-    code, out, err = fencepost("exec", *common, *options, "--", *CLIENT, library, mechanism)
+    clock = "--no-skip-waits" if library == "aiokafka" else "--skip-waits"
+    code, out, err = fencepost("exec", clock, *common, *options, "--", *CLIENT, library, mechanism)
     data = json.loads(out)
     about = data["application"]
     assert (code, about["acknowledged"], about["faults"], about["refusals"]) == (0, 20, ["kill"], []), err

@@ -65,7 +65,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 
 def executed(fencepost: Command, program: str, *options: str) -> tuple[int, dict]:
     code, out, _ = fencepost(
-        "exec", "--json", "--topic", "events:1", *options, sys.executable, "-c", PRODUCER + program
+        "exec", "--json", "--skip-waits", "--topic", "events:1", *options, sys.executable, "-c", PRODUCER + program
     )
     return code, json.loads(out)
 
@@ -332,6 +332,7 @@ def test_a_service_that_has_stalled_is_stopped(fencepost: Command) -> None:
     Path("seed.py").write_text(f"{PRODUCER}send('1', 'orders'); send('2', 'orders')")
     code, out, _ = fencepost(
         "exec",
+        "--skip-waits",
         "--json",
         "--topic",
         "orders:1",
@@ -364,6 +365,7 @@ runpy.run_path({str(folder / "careful.py")!r})
 """)
     code, out, _ = fencepost(
         "exec",
+        "--skip-waits",
         "--topic",
         "orders:2",
         "--setup",
@@ -430,12 +432,15 @@ EXAMPLES = {
 
 @pytest.mark.soak
 @pytest.mark.parametrize("example", EXAMPLES)
-@pytest.mark.parametrize("is_careful", [False, True])
-def test_the_examples(fencepost: Command, example: str, is_careful: bool) -> None:
+@pytest.mark.parametrize(
+    ("is_careful", "clock"), [(False, "--no-skip-waits"), (False, "--skip-waits"), (True, "--skip-waits")]
+)
+def test_the_examples(fencepost: Command, example: str, is_careful: bool, clock: str) -> None:
     shutil.copytree(ROOT / "examples" / example, ".", dirs_exist_ok=True)
     scenario, rule, options = EXAMPLES[example]
     code, out, _ = fencepost(
         "exec",
+        clock,
         *options,
         "--schedule",
         all_scenarios_or(scenario) if is_careful else scenario,

@@ -18,6 +18,7 @@ from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.application.deployment import building
 from fencepost.harness.application.results import load
 from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.skipped_waits import why_not_skipped, with_skipped_waits
 from fencepost.harness.cli.commands.client import LIBRARIES
 from fencepost.harness.client import conductor, perform
 from fencepost.harness.client.driver import describe, shipped_driver
@@ -43,13 +44,15 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
     return in_process(monkeypatch, capfd)
 
 
-def result_of(library: str, *faults: object, seed: int = 2, **cluster: object):
+def result_of(library: str, *faults: object, seed: int = 2, skips_waits: bool = True, **cluster: object):
     words = shipped_driver(library, None)
     plan = perform.ClientPlan(
         building.describe({"command": words, **perform.CLUSTER, **cluster}),
         perform.perform,
         library=describe(words, {}),
     )
+    if skips_waits and why_not_skipped(plan.deployment) is None:
+        plan = with_skipped_waits(plan)
     result = plan.run(Run("test", seed, faults), NO_PROGRESS)
     plan.store(result, "test")
     return result
@@ -72,7 +75,9 @@ def result_of(library: str, *faults: object, seed: int = 2, **cluster: object):
 )
 def test_a_driver_that_does_not_work_gives_unknown(fencepost: Command, script: str, words: str) -> None:
     options = ("--timeout", "3s", "--recover-within", "1s", "--client-property", "sasl.password=hunter2")
-    code, out, _ = fencepost("client", "--json", "--junit", "junit.xml", *options, "--", "sh", "-c", script)
+    code, out, _ = fencepost(
+        "client", "--json", "--skip-waits", "--junit", "junit.xml", *options, "--", "sh", "-c", script
+    )
     data = json.loads(out)
     assert (code, data["verdict"], data["violations"]) == (2, "unknown", [])
     assert any(words in gap["message"] for gap in data["gaps"]), data["gaps"]
@@ -123,7 +128,7 @@ def test_a_run_checks_every_guarantee_and_its_history_gives_the_same_verdict(
 
 @pytest.mark.soak
 def test_without_another_fault_the_library_recovers_from_the_broker_that_stayed_down() -> None:
-    result = result_of("confluent-kafka")
+    result = result_of("confluent-kafka", skips_waits=False)
     assert result.verdict == "valid", result.words()
     assert {row["result"] for row in result.data["guarantees"]} == {"held"}
 

@@ -70,7 +70,7 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> str:
     return compiled(tmp_path_factory.mktemp("waits") / "ways_to_wait", SOURCE)
 
 
-@pytest.fixture(scope="module", params=["installed", "sanitized"])
+@pytest.fixture(scope="module", params=["installed", pytest.param("sanitized", marks=pytest.mark.soak)])
 def build(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, program: str) -> dict[str, str]:
     """The arguments of `run` that choose a build of the library."""
     if request.param == "installed":
