@@ -17,6 +17,11 @@ _NAMES = (
     "is_coordinator_fenced",
     "is_other_generation",
     "is_illegal_generation",
+    "is_other_incarnation",
+    "is_of_later_controller",
+    "is_claimed_since",
+    "is_behind_client",
+    "is_ahead_of_leader",
     "epoch_error",
     "error_for_epochs",
 )

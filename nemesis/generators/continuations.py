@@ -12,13 +12,14 @@ from fencepost.nemesis.core.events import FAULT_BEGAN, RECEIVED, SENT
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators import steps
-from fencepost.nemesis.generators.generator import Context, chain, mix, repeat, sometimes
+from fencepost.nemesis.generators.generator import Context, Generator, chain, mix, repeat, sometimes
 from fencepost.nemesis.generators.steps.choices import (
     ANY,
     CRASH,
     DISCONNECT,
     LAG,
     MILLISECOND_US,
+    OTHER,
     PEER,
     REQUEST,
     SILENCE,
@@ -30,11 +31,12 @@ from fencepost.nemesis.generators.steps.choices import (
     leader_or_follower,
 )
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
+from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.traffic import HoldMessage
 from fencepost.nemesis.sequences.kraft import HERE, Target
 
 #: A trigger counts from this long before its moment, so that it still fires if shrinking moves the moment a little.
-_SLACK_US = 100_000
+_SLACK_US = 50_000
 #: A point that occurs more often than this around a handover is routine traffic.
 _MOST_IF_SPECIAL = 12
 
@@ -141,25 +143,13 @@ def _delay_message(context: Context, scene: Scene) -> list[Fault]:
     return [_hold(context, scene, message, max(0, scene.handover_us - message.time_us) + late_us)]
 
 
-def _outdate_message(context: Context, scene: Scene) -> list[Fault]:
-    """Hold a message while its sender or the leader is replaced, so that it arrives with an outdated epoch."""
-    rng = context.rng
-    messages = [moment for moment in scene.moments if moment.peer is not None]
-    if not messages:
-        return []
-    hold = _hold(context, scene, _moment(context, scene, messages), context.timeout_us * 3)
-    if rng.chance(2, 3):
-        point = rng.choice((*context.group.takeover[:2], context.group.rejoined))
-        delay_us = log_uniform(rng, MILLISECOND_US, context.timeout_us)
-        hold = replace(hold, until=Trigger(point, from_us=scene.handover_us + _SLACK_US, delay_us=delay_us))
-    context = context.after(hold)
-    trigger = at(context, FAULT_BEGAN, delay_us=log_uniform(rng, MILLISECOND_US, 16 * MILLISECOND_US))
-    if rng.chance(1, 4):
-        return [hold, *hand_over_at(context, trigger)]
-    name = kind_with(context, (CRASH, SILENCE))
-    duration_us = brief_us(context) if crashes(context, name) else _until_replaced_us(context)
-    target = rng.weighted(((HERE, 4), (context.group.leader, 2), (context.group.follower, 1)))
-    return [hold, fault_of(context, name, trigger, target, duration_us)]
+def _use_opt_in_kind(context: Context, scene: Scene) -> list[Fault]:
+    """Inject a kind that only this run has, such as a change of the voters."""
+    names = [name for name, _ in context.kinds.get(OTHER, ()) if KINDS[name].only_if_named]
+    if not names:
+        return _hit(context, scene)
+    trigger = _trigger(context, scene, _moment(context, scene, scene.moments))
+    return [fault_of(context, context.rng.choice(names), trigger, HERE, _until_replaced_us(context))]
 
 
 def _request_change(context: Context, scene: Scene) -> list[Fault]:
@@ -168,14 +158,14 @@ def _request_change(context: Context, scene: Scene) -> list[Fault]:
     name = kind_with(context, (REQUEST,))
     change = fault_of(context, name, trigger, context.group.follower, _until_replaced_us(context))
     then = mix((steps.interrupt, 3), (steps.change_again, 2), (chain(steps.hold_message, steps.follow_up), 2))
-    return [change, *sometimes(then, 3, 4)(context.after(change))]
+    return _with_sequel(context, [change], sometimes(then, 3, 4))
 
 
 _OPENINGS: tuple[tuple[Callable[[Context, Scene], list[Fault]], int], ...] = (
-    (_hit, 8),
+    (_hit, 6),
     (_hit_several, 2),
     (_delay_message, 3),
-    (_outdate_message, 6),
+    (_use_opt_in_kind, 4),
     (_request_change, 3),
 )
 _SEQUEL = mix(
@@ -191,19 +181,45 @@ _SEQUEL = mix(
 def continuation(context: Context, scene: Scene) -> list[Fault]:
     """Return a few faults, of which the first lands inside the scene. They may be of kinds that are not enabled."""
     faults: list[Fault] = context.rng.weighted(_OPENINGS)(context, scene)
-    if faults:
-        faults += sometimes(_SEQUEL, 1, 2)(context.after(*faults))
-    return [replace(fault, duration_us=min(fault.duration_us, context.timeout_us * 4)) for fault in faults]
+    return _with_sequel(context, faults, sometimes(_SEQUEL, 1, 2)) if faults else []
+
+
+def _with_sequel(context: Context, faults: list[Fault], sequel: Generator) -> list[Fault]:
+    more = sequel(replace(context, at_us=faults[0].begin_us).after(*faults))
+    return [replace(fault, duration_us=min(fault.duration_us, context.timeout_us * 4)) for fault in (*faults, *more)]
+
+
+def _replace_node(context: Context, trigger: Trigger | None, target: Target) -> list[Fault]:
+    """Restart a node, or keep it silent until it has lost its role. Or let an operator move the group's leadership."""
+    if not {"delete-controller", "elect-leader"}.isdisjoint(context.group.requests) and context.rng.chance(1, 4):
+        return hand_over_at(context, trigger)
+    name = kind_with(context, context.rng.weighted((((CRASH,), 3), ((SILENCE,), 2))))
+    duration_us = brief_us(context) if crashes(context, name) else _until_replaced_us(context)
+    return [fault_of(context, name, trigger, target, duration_us)]
+
+
+def _soon(context: Context) -> Trigger:
+    return at(context, FAULT_BEGAN, delay_us=log_uniform(context.rng, MILLISECOND_US, 32 * MILLISECOND_US))
+
+
+def outdating(context: Context, messages: Sequence[Moment]) -> list[Fault]:
+    """Hold one of the messages while its sender or another node is replaced, so that it arrives with an old epoch."""
+    rng, group = context.rng, context.group
+    message = rng.choice(messages)
+    duration_us = rng.between(context.timeout_us * 3 // 2, context.timeout_us * 3)
+    hold = _hold(context, Scene(message.time_us, (message.node,), messages), message, duration_us)
+    later = replace(context, at_us=message.time_us).after(hold)
+    if rng.chance(1, 2):
+        point = rng.choice((*group.takeover[:2], group.rejoined))
+        delay_us = log_uniform(rng, 4 * MILLISECOND_US, context.timeout_us)
+        hold = replace(hold, until=Trigger(point, delay_us=delay_us, after=later.next_name))
+    target = rng.weighted(((HERE, 6), (group.leader, 2), (group.follower, 1)))
+    return _with_sequel(context, [hold, *_replace_node(later, _soon(later), target)], sometimes(_SEQUEL, 1, 4))
 
 
 def provocation(context: Context) -> list[Fault]:
-    """Return faults that make the group's leader hand over, often while it applies a change."""
-    rng = context.rng
-    change = steps.request(context) if rng.chance(1, 2) else []
-    context = context.after(*change)
-    delay_us = log_uniform(rng, MILLISECOND_US, 32 * MILLISECOND_US)
-    trigger = at(context, FAULT_BEGAN, delay_us=delay_us) if change else None
-    if "delete-controller" in context.group.requests and rng.chance(1, 2):
-        return [*change, *hand_over_at(context, trigger)]
-    name = kind_with(context, (CRASH, SILENCE))
-    return [*change, fault_of(context, name, trigger, context.group.leader, context.timeout_us * rng.between(2, 4))]
+    """Make the group's leader hand over, often while it applies a change, and disturb that handover."""
+    change = steps.request(context) if context.rng.chance(1, 2) else []
+    later = context.after(*change)
+    failure = _replace_node(later, _soon(later) if change else None, context.group.leader)
+    return _with_sequel(context, [*change, *failure], _SEQUEL)

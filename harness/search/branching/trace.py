@@ -21,11 +21,16 @@ _PlainMoment = tuple[int, str, int, int | None]
 class Trace:
     """A part of a run.
 
+    from_us, to_us: its first and last instant.
+    with_epoch: the types of its messages that carry an epoch.
     handovers, moments: those before the heal.
     states: the ids of the protocol states that it reached.
     refusals: how often each fencing check refused something.
     """
 
+    from_us: int
+    to_us: int
+    with_epoch: frozenset[str]
     handovers: list[Handover]
     moments: list[_PlainMoment]
     states: frozenset[int]
@@ -45,6 +50,7 @@ class Tracer:
         self._refused = Counter(execution.refusals)
         self._sent: list[tuple[int, type, tuple[int, int]]] = []
         self._scheduler = execution.cluster.simulation.scheduler
+        self._from_us = self._scheduler.now_us + 1
         self._scheduler.tracer = self
 
     def sent(self, connection: Any, direction: int, item: tuple[int, Any]) -> None:
@@ -75,4 +81,17 @@ class Tracer:
             for event in observed
             if event.node in servers and event.f not in ROUTINE
         ]
-        return Trace(handovers(observed), moments, state_ids(states(events)), execution.refusals - self._refused)
+        messages = {message for _, message, _ in self._sent}
+        return Trace(
+            from_us=self._from_us,
+            to_us=cluster.now_us,
+            with_epoch=frozenset(message.__name__ for message in messages if _has_epoch(message)),
+            handovers=handovers(observed),
+            moments=moments,
+            states=state_ids(states(events)),
+            refusals=execution.refusals - self._refused,
+        )
+
+
+def _has_epoch(message: type) -> bool:
+    return any(name.endswith(("epoch", "generation")) for name in dir(message))

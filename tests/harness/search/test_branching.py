@@ -10,22 +10,25 @@ import pytest
 from command_line import in_process
 
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.runs.run import begin_search_run, end_search_run, run
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
-from fencepost.harness.search.branching import explorer
+from fencepost.harness.search.branching import planner
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, handovers
+from fencepost.harness.search.branching.planner import Plan
 from fencepost.harness.search.branching.rarity import COMMON_SEEDS, LAG, MOST_LAG, Rarity, last_known_seed
 from fencepost.harness.search.branching.trace import Tracer
-from fencepost.harness.search.branching.trunk import Suspicion, Tried, Trunk
+from fencepost.harness.search.branching.trunk import Suspicion, Trunk
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed, store_runs
 from fencepost.harness.simulation.spec import RunSpec, check_spec
-from fencepost.histories.recorder import Recorder
+from fencepost.histories.recorder import Recorder, digest
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, Trigger
 
 SMALL = RunSpec(0, shape=Shape(clients=1), duration_us=3_000_000, draw_from="kill,isolate")
@@ -87,47 +90,28 @@ def test_the_journal_keeps_what_the_branches_have_shown(branched):
 @pytest.mark.parametrize(
     ("mode", "kinds"), [("kraft", "all,add-controller"), ("kraft", "pause"), ("zk", "all"), ("migration", "all")]
 )
-def test_every_branch_is_a_spec_that_can_be_read(mode, kinds, monkeypatch):
+def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
     execution = begin_search_run(replace(SMALL, mode=mode, draw_from=kinds, duration_us=6_000_000))
     tracer, added = Tracer(execution), set()
     execution.run_until(execution.phases.heal_us)
     trace, spec = tracer.finish(), execution.spec
     joining = [{"kind": "add-controller", "at": "1s", "duration": "1s"}] * 4 if "add-controller" in kinds else []
 
-    def check(_, faults, settle_us):
-        check_spec(replace(spec, workload=[], faults=[*joining, *map(Fault.to_data, faults)]), "the branch")
-        added.update(fault.kind for fault in faults)
-        return Tried(trace)
-
-    monkeypatch.setattr(Trunk, "advance", lambda *_: None)
-    monkeypatch.setattr(Trunk, "try_branch", check)
-    explorer.Explorer(spec, trace, frozenset(), run).explore(80)
+    for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(80):
+        check_spec(replace(spec, workload=[], faults=[*joining, *map(Fault.to_data, plan.faults)]), "the branch")
+        assert plan.begin_us >= execution.phases.faults_us
+        added.update(fault.kind for fault in plan.faults)
     assert added == {"pause"} if kinds == "pause" else len(added) > 10
 
 
-@pytest.fixture
-def with_power_loss(monkeypatch):
-    """Every branch makes a controller lose its power just after it has voted."""
-
-    def faults(context, *_):
-        vote = Trigger("raft.vote-granted", from_us=context.at_us)
-        return [
-            Fault("kill", 600_000, context.at_us, target="active-controller"),
-            Fault("power-loss", 1000, at_point=vote, target="here"),
-        ]
-
-    monkeypatch.setattr(explorer, "provocation", faults)
-    monkeypatch.setattr(explorer, "continuation", faults)
-    monkeypatch.setattr(explorer, "only_kinds", lambda faults, _: faults)
+def plan_only(monkeypatch, kind: str) -> None:
+    """Give every seed one branch, in which this kind of fault hits the controller."""
+    plan = Plan(HandoverKind.CONTROLLER, [Fault(kind, 3_000_000, 1_600_000, target="active-controller")], 400_000)
+    monkeypatch.setattr(planner.Planner, "plans", lambda *_: [plan])
 
 
 def test_a_failing_branch_is_stored_replays_and_shrinks(tmp_path, monkeypatch, capsys):
-    def isolation(context, *_):
-        return [Fault("isolate", 3_000_000, context.at_us, target="active-controller")]
-
-    monkeypatch.setattr(explorer, "provocation", isolation)
-    monkeypatch.setattr(explorer, "continuation", isolation)
-    monkeypatch.setattr(explorer, "only_kinds", lambda faults, _: faults)
+    plan_only(monkeypatch, "isolate")
     spec = replace(SMALL, bugs=("KAFKA-15489",), draw_from="reset", duration_us=5_000_000)
     own, outcome = run(spec), outcome_of(tmp_path, 8, spec, is_remote=True)
     assert (own.verdict, outcome.verdict, outcome.digest) == ("valid", "invalid", own.digest)
@@ -141,18 +125,18 @@ def test_a_failing_branch_is_stored_replays_and_shrinks(tmp_path, monkeypatch, c
     assert json.loads(shrunk[1])["rule"] == outcome.first_rule
 
 
-@pytest.mark.usefixtures("with_power_loss")
 @pytest.mark.parametrize(
     ("accident", "kind"), [(lambda *_: 1 / 0, GapKind.CRASH), (lambda *_: os._exit(9), GapKind.WORKER_DIED)]
 )
 def test_a_branch_that_crashes_or_dies_makes_its_seed_unknown(accident, kind, tmp_path, monkeypatch):
+    plan_only(monkeypatch, "power-loss")
     monkeypatch.setattr(SimulatedCluster, "power_off", accident)
     outcome = outcome_of(tmp_path, 8, replace(SMALL, draw_from="reset"))
     assert (outcome.verdict, outcome.gaps[0].kind) == ("unknown", kind)
 
 
 def test_a_suspicion_is_not_cleared_by_another_history(tmp_path, monkeypatch):
-    monkeypatch.setattr(Trunk, "try_branch", lambda *_: Tried(suspicion=Suspicion(10, "another digest")))
+    monkeypatch.setattr(Trunk, "try_branch", lambda *_: Suspicion(10, "another digest"))
     assert outcome_of(tmp_path, 1).verdict == "unknown"
 
 
@@ -160,10 +144,19 @@ def test_a_copy_has_the_history_of_its_spec(monkeypatch):
     spec = begin_search_run(SMALL).spec
     fault = Fault("pause", 300_000, at_point=Trigger("sent:RaftFetchRequest", from_us=2_000_000), target="peer")
     whole = end_search_run(begin_search_run(replace(spec, faults=[*spec.faults, fault.to_data()])), None)
-    monkeypatch.setattr("fencepost.harness.search.branching.trunk.VALID", "no verdict")
-    trunk = Trunk(spec)
-    trunk.advance(1_999_999)
-    assert trunk.try_branch([fault], None).suspicion == Suspicion(len(whole.events), whole.digest)
+    monkeypatch.setattr(CheckerSet, "has_crashed", True)
+    suspicion = Trunk(spec).try_branch(Plan(HandoverKind.CONTROLLER, [fault], 400_000))
+    assert whole.events[suspicion.events].time_us > 2_300_000
+    assert suspicion.digest == digest(whole.events[: suspicion.events])
+
+
+def test_the_rarest_branch_gets_the_final_checks(tmp_path, monkeypatch):
+    """The controller never returns, which no check notices while the branch is short."""
+    plan_only(monkeypatch, "kill")
+    monkeypatch.setattr(SimulatedCluster, "start_node", lambda *_: None)
+    spec = replace(SMALL, draw_from="reset")
+    assert outcome_of(tmp_path, 1, spec).verdict == "valid"
+    assert outcome_of(tmp_path, 3, spec).branches.failed == 1
 
 
 def test_a_state_is_common_once_several_much_earlier_seeds_have_reached_it():

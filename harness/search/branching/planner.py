@@ -1,0 +1,134 @@
+"""Chooses where a run is branched, and with which further faults."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind
+from fencepost.harness.search.branching.trace import Trace
+from fencepost.harness.simulation.generation import fault_timing_of
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.timing import phases
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.events import SENT
+from fencepost.nemesis.core.fault_timing import log_uniform
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.generators.continuations import Moment, Scene, continuation, outdating, provocation
+from fencepost.nemesis.generators.generator import Context
+from fencepost.nemesis.generators.selection import further_kinds, only_kinds
+from fencepost.nemesis.generators.swarm import by_effect
+from fencepost.nemesis.schedule.reading import renamed
+
+#: A handover takes at least this long before and after its event: the time of a few messages and fsyncs.
+_LEAST_US = 30_000
+#: A branch goes on for at least this long after its faults.
+_LEAST_SETTLE_US = 400_000
+#: How often faults are generated for a branch, until some are of the kinds that `--faults` allows.
+_ATTEMPTS = 16
+#: This share of the branches causes a handover while a message is in flight.
+_OUTDATING_PERCENT = 35
+#: The handovers that a branch can cause if the run has none of that kind.
+_PROVOKED = (
+    HandoverKind.QUORUM_LEADER,
+    HandoverKind.ZOOKEEPER_LEADER,
+    HandoverKind.CONTROLLER,
+    HandoverKind.PARTITION_LEADER,
+    HandoverKind.TRANSACTION_COORDINATOR,
+)
+
+
+class Plan(NamedTuple):
+    """A branch that is to be tried.
+
+    kind: the handover that its faults meet or cause.
+    faults: those that it adds to the run.
+    settle_us: how long it goes on after them.
+    """
+
+    kind: HandoverKind
+    faults: Sequence[Fault]
+    settle_us: int
+
+    @property
+    def begin_us(self) -> int:
+        """The time from which it can differ from the run."""
+        return min(fault.begin_us for fault in self.faults)
+
+
+class Planner:
+    """Plans the branches of one run.
+
+    spec: the complete spec of the run.
+    trace: the part of the run in which branches begin.
+    """
+
+    def __init__(self, spec: RunSpec, trace: Trace, rng: Stream) -> None:
+        self._spec, self._trace, self._rng = spec, trace, rng
+        config = config_of(spec)
+        times = phases(spec.mode, spec.duration_us, config, spec.shape)
+        timing = self._timing = fault_timing_of(spec, config, times).normalized()
+        self._from_us = max(timing.begin_us, trace.from_us)
+        # The heal would end later faults before they have had their effect.
+        self._to_us = max(self._from_us, min((timing.begin_us + 6 * timing.end_us) // 7, trace.to_us))
+        self._handovers: dict[HandoverKind, list[Handover]] = {}
+        for handover in trace.handovers:
+            if self._from_us <= handover.time_us <= self._to_us:
+                self._handovers.setdefault(handover.kind, []).append(handover)
+            elif handover.kind in _PROVOKED:
+                self._handovers.setdefault(handover.kind, [])
+        if not self._handovers or trace.from_us < timing.begin_us:
+            self._handovers.setdefault(HandoverKind.PARTITION_LEADER, [])
+        self._by_point: dict[str, list[Moment]] = {}
+        for moment in trace.between(self._from_us, self._to_us):
+            self._by_point.setdefault(moment.point, []).append(moment)
+
+    def plans(self, number: int) -> list[Plan]:
+        """Return up to this many branches, in the order of their beginnings."""
+        plans = [self._plan() for _ in range(number)]
+        return sorted(filter(None, plans), key=lambda plan: plan.begin_us)
+
+    def _plan(self) -> Plan | None:
+        """Choose the kind of handover first, so that the frequent kinds do not crowd out the others."""
+        rng, first = self._rng, len(self._spec.faults or ())
+        for _ in range(_ATTEMPTS):
+            kind = rng.weighted([(kind, PROTOCOLS[kind].weight) for kind in self._handovers])
+            handover = rng.choice(self._handovers[kind]) if self._handovers[kind] else None
+            context = self._context(kind, None if handover is None else handover.key)
+            if rng.chance(_OUTDATING_PERCENT, 100):
+                faults = self._outdating(context)
+            elif handover is None:
+                faults = provocation(replace(context, at_us=rng.between(self._from_us, self._to_us)))
+            else:
+                faults = self._inside(context, handover)
+            if faults := only_kinds(faults, further_kinds(context.timing, self._spec.draw_from)):
+                # No other fault of the run has these names and random streams.
+                own = [replace(one, draws=place) for place, one in enumerate(renamed(faults, f"b{first}"), first)]
+                return Plan(kind, own, max(context.timeout_us // 2, _LEAST_SETTLE_US))
+        return None
+
+    def _context(self, kind: HandoverKind, key: str | None) -> Context:
+        timing = PROTOCOLS[kind].timing(self._timing)
+        partition = key if key is not None and key in timing.partitions else self._rng.choice(timing.partitions)
+        # If it is the first, a group of coordinators takes this very partition for its own.
+        group = PROTOCOLS[kind].group(replace(timing, partitions=(partition, *timing.partitions)), partition)
+        return Context(self._rng, timing, group, by_effect(further_kinds(timing, self._spec.draw_from)), self._from_us)
+
+    def _inside(self, context: Context, handover: Handover) -> list[Fault]:
+        """Return faults that begin in the time around a handover."""
+        # The predecessor sent its last messages about one timeout earlier.
+        lead_us = context.timeout_us * 3 // 2 if self._rng.chance(1, 4) else _LEAST_US
+        from_us = max(self._from_us, handover.time_us - lead_us)
+        moments = self._trace.between(from_us, handover.time_us + log_uniform(self._rng, _LEAST_US, context.timeout_us))
+        if not moments:
+            return []
+        scene = Scene(handover.time_us, handover.nodes or (moments[0].node,), moments)
+        return continuation(replace(context, at_us=from_us), scene)
+
+    def _outdating(self, context: Context) -> list[Fault]:
+        """Return faults that outdate a message. Requests with an epoch are preferred, however seldom they are sent."""
+        weighted = []
+        for message in dict.fromkeys(context.group.messages):
+            if SENT + message in self._by_point:
+                weight = 5 if message in self._trace.with_epoch else 1
+                weighted.append((self._by_point[SENT + message], weight if "Response" in message else weight * 3))
+        return outdating(context, self._rng.weighted(weighted)) if weighted else []
