@@ -1,0 +1,104 @@
+"""Measures how many published bugs a campaign finds in a CPU-minute, with and without branches.
+
+    python -m benchmarks.search [--sample N] [--seconds S] [--first SEED] [--jobs N] [ID ...]
+
+Each search has the bug's mode, settings and workload, and the default faults. It ends when one of the bug's rules is
+broken, or after S CPU-seconds. Both searches for a bug begin at the same seed, which is new unless --first gives it.
+"""
+
+import argparse
+import math
+import random
+import tempfile
+from collections.abc import Sequence
+from concurrent.futures import ProcessPoolExecutor
+from functools import partial
+from pathlib import Path
+from statistics import median
+from typing import NamedTuple
+
+from fencepost.harness.cli.options import DEFAULT_BRANCHES
+from fencepost.harness.search.branching.rarity import Rarity
+from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
+from fencepost.harness.search.seed import simulate_seed
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.bugs.catalogue import all_bugs
+
+_PUBLISHED = ("KAFKA-", "KIP-", "ZOOKEEPER-")
+
+
+class Search(NamedTuple):
+    """The CPU time up to the first find, or up to the limit."""
+
+    cpu_seconds: float
+    is_found: bool
+
+    def __str__(self) -> str:
+        return f"{'' if self.is_found else '> '}{self.cpu_seconds:.1f}"
+
+
+def search(bug_id: str, first: int, branches: int, most_seconds: float) -> Search:
+    """Run the seeds of a campaign in this process."""
+    bug, rarity = all_bugs()[bug_id], Rarity(first)
+    mode = "kraft" if bug.mode == "any" else bug.mode
+    spec = RunSpec(0, mode, bugs=(bug_id,), draws_cluster=True, workload_kind=bug.workload)
+    with tempfile.TemporaryDirectory() as store:
+        config = CampaignConfig(
+            spec, first, UNLIMITED, 1, Path(store), sought=bug.rules, branches=branches, search_only=True
+        )
+        campaign = Campaign(config)
+        while not campaign.found() and campaign.cpu_seconds < most_seconds:
+            seed = first + campaign.done
+            outcome = simulate_seed(config, seed, rarity.common(seed))
+            rarity.add(outcome.states)
+            campaign.add(outcome)
+    return Search(campaign.cpu_seconds, bool(campaign.found()))
+
+
+def _both(options: argparse.Namespace, bug_id: str) -> list[Search]:
+    return [search(bug_id, options.first, branches, options.seconds) for branches in (0, options.branches)]
+
+
+def _row(name: str, cells: Sequence[object]) -> None:
+    print(f"{name:<36}" + "".join(f"{cell!s:>12}" for cell in cells), flush=True)
+
+
+def _finds_per_minute(searches: Sequence[Search]) -> str:
+    return f"{60 * len([one for one in searches if one.is_found]) / sum(one.cpu_seconds for one in searches):.2f}"
+
+
+def _median(searches: Sequence[Search]) -> Search:
+    is_known = median(one.cpu_seconds if one.is_found else math.inf for one in searches) < math.inf
+    return Search(median(one.cpu_seconds for one in searches), is_known)
+
+
+def main() -> None:
+    """Print a row for each bug, and then the totals."""
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("bug_ids", nargs="*", metavar="ID", help="default: all published bugs")
+    parser.add_argument("--sample", type=int, help="search only for so many of the bugs, chosen by the first seed")
+    parser.add_argument("--seconds", type=float, default=120, help="the CPU time of one search (default: 120)")
+    parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="default: a random seed")
+    parser.add_argument("--branches", type=int, default=DEFAULT_BRANCHES)
+    parser.add_argument("--jobs", type=int, default=1)
+    options = parser.parse_args()
+    bug_ids = options.bug_ids or [bug_id for bug_id in all_bugs() if bug_id.startswith(_PUBLISHED)]
+    sample = len(bug_ids) if options.sample is None else min(options.sample, len(bug_ids))
+    if unknown := [bug_id for bug_id in bug_ids if bug_id not in all_bugs()]:
+        parser.error(f"there is no bug {unknown[0]}; `fencepost bugs` lists them")
+    if min(sample, options.seconds, options.branches, options.jobs) <= 0:
+        parser.error("--sample, --seconds, --branches and --jobs must be above 0")
+    bug_ids, rows = sorted(random.Random(options.first).sample(bug_ids, sample)), []
+    _row(f"CPU-seconds from seed {options.first}", ("plain", f"{options.branches} branches"))
+    with ProcessPoolExecutor(options.jobs) as pool:
+        for bug_id, searches in zip(bug_ids, pool.map(partial(_both, options), bug_ids), strict=True):
+            _row(bug_id, searches)
+            rows.append(searches)
+    # To rank by one column would pick its bad luck, and flatter the other.
+    hardest = sorted(rows, key=lambda row: math.prod(one.cpu_seconds for one in row))[2 * len(rows) // 3 :]
+    _row("median of the hardest third", list(map(_median, zip(*hardest, strict=True))))
+    _row("mistakes found in a CPU-minute", list(map(_finds_per_minute, zip(*rows, strict=True))))
+
+
+if __name__ == "__main__":
+    main()
