@@ -44,7 +44,9 @@ Unless `asked`, it is skipped if it would leave no majority of the controllers, 
 
 _KINDS = """\
 The fields are in parentheses, optional ones in brackets. "The end" is the end of the fault. An instant kind needs no
-duration. "Opt-in" kinds are generated only if `--faults` names them. Kinds, roles and failpoints of another mode are
+duration. "Opt-in" kinds are generated if `--faults` names them, and most of them also by
+[a few default seeds](../explanation/what-it-takes-to-find-a-bug.md#what-a-seed-generates).
+Kinds, roles and failpoints of another mode are
 refused; a migration has all of them. `fencepost faults` prints the real event that each kind stands for."""
 
 _TARGETS = """\

@@ -6,7 +6,7 @@ from fencepost.harness.cli.configuration_files import consumer_options
 from fencepost.harness.simulation.spec import PLAIN, RunSpec, uses_transactions
 from fencepost.histories.errors import InputError
 from fencepost.model.bugs.catalogue import all_bugs
-from fencepost.nemesis.generators.selection import selected_kinds
+from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
 _TRANSACTIONAL_ID = "transactional.id"
 #: The properties that only the members of a group use.
@@ -16,7 +16,7 @@ _JOINS = ("poll", "subscribe", "commit-offsets")
 
 
 def missing_faults(spec: RunSpec) -> list[str]:
-    """Return the opt-in kinds of fault that the spec's bugs need, and that its generated schedules cannot have."""
+    """Return the opt-in kinds of fault that the spec's bugs need, and that its `--faults` does not name."""
     needed = dict.fromkeys(kind for bug in spec.bugs for kind in all_bugs()[bug].faults)
     if spec.faults is not None or not needed:
         return []
@@ -30,11 +30,12 @@ def with_missing_faults(spec: RunSpec) -> str:
 
 
 def bug_notes(spec: RunSpec) -> list[str]:
-    """Return a note if a bug cannot show with the kinds of fault that are generated."""
+    """Return a note if a bug needs kinds of fault that few seeds or none generate."""
     if not (missing := ", ".join(missing_faults(spec))):
         return []
     bugs, kinds = " and ".join(spec.bugs), with_missing_faults(spec)
-    return [f"--bug {bugs} needs faults that are not generated here ({missing}); add --faults {kinds}"]
+    how = "only some seeds generate" if spec.draws_cluster and spec.draw_from == ALL else "are not generated here"
+    return [f"--bug {bugs} needs faults that {how} ({missing}); add --faults {kinds}"]
 
 
 def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list[str]:

@@ -22,7 +22,7 @@ from fencepost.harness.simulation.spec import (
     with_required_quorum,
 )
 from fencepost.harness.simulation.spec_checks import reports_rebalances
-from fencepost.harness.simulation.timing import phases, physics, recovery_us
+from fencepost.harness.simulation.timing import FINAL_ROUNDS, phases, physics, recovery_us
 from fencepost.harness.simulation.workload import (
     brought_forward,
     services_us,
@@ -87,6 +87,7 @@ class Execution:
     """
 
     def __init__(self, spec: RunSpec, is_one_of_many: bool = False, counts_refusals: bool = False) -> None:
+        named = named_kinds(spec.draw_from)  # by the user; the seed may add more
         spec = with_required_quorum(with_generated_cluster(in_stored_form(spec, "the spec")))
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
@@ -95,7 +96,7 @@ class Execution:
         self._final_us = self.phases.final_us
         self._next_check_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
         self._ends_early = config.kafka.takes_shortcuts
-        self._is_extended = False
+        self._final_rounds = 1
         self._pause_us = config.client.session_timeout_us // 3
         self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
@@ -105,7 +106,7 @@ class Execution:
         for client in self.cluster.clients:
             client.producer_config = config.producer
         is_generated = spec.faults is None and not is_one_of_many
-        self.header = self._header(config, named_kinds(spec.draw_from) if is_generated else [])
+        self.header = self._header(config, named if is_generated else [])
         self.finished = False
         self._load_clients()
         faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(self.spec.faults or ())]
@@ -135,9 +136,10 @@ class Execution:
         cluster, reads_us = self.cluster, self.phases.end_us - self.phases.final_us
         while cluster.now_us < time_us and not self.is_over:
             elapsed_us = cluster.now_us - self._final_us
-            if elapsed_us == reads_us and not self._is_extended:
-                self._is_extended = self._skip_to_final_reads()
-            end_us = self._final_us + (2 * reads_us if self._is_extended else reads_us)
+            is_round_over = elapsed_us == self._final_rounds * reads_us
+            if is_round_over and self._final_rounds < FINAL_ROUNDS and self._skip_to_final_reads():
+                self._final_rounds += 1
+            end_us = self._final_us + self._final_rounds * reads_us
             since_check_us = elapsed_us % _END_CHECK_US
             if cluster.now_us >= end_us or (since_check_us == 0 and all(client.idle for client in cluster.clients)):
                 self.finished = True

@@ -9,6 +9,7 @@ the cluster, and never to a setting that an enabled bug needs. The chosen values
 from collections.abc import Mapping
 from dataclasses import replace
 
+from fencepost.harness.simulation.features import Feature, feature_of, kinds_of_seed
 from fencepost.harness.simulation.setting_ranges import (
     COMPACTION_RANGES,
     CONSUMER_RANGES,
@@ -25,10 +26,12 @@ from fencepost.harness.simulation.setting_ranges import (
 from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, uses_transactions, varies_clients
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
-from fencepost.model.configuration.known import RELEASE_OF_MODE, TRANSACTION_VERSION
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, TRANSACTION_VERSION
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
+from fencepost.nemesis.generators.selection import ALL
+from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 
 #: The source of a generated setting. It is stored in `spec.json`.
 GENERATED = "drawn from the seed"
@@ -64,6 +67,9 @@ _COMPACTS_ONE_IN, _VARIES_PRODUCERS_ONE_IN = 2, 4
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 #: The ranges of brokers and replicas, for the terminal output.
 BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
+
+#: Without the fence, which Kafka never had, a zombie overwrites these offsets (ZK-OFFSETS).
+_OFFSETS_IN_ZOOKEEPER = {"offsets.storage": "zookeeper", "fencepost.offsets.zookeeper.fencing": "true"}
 
 _PROTOCOL, _STRATEGY, _AUTO_COMMIT = "group.protocol", "partition.assignment.strategy", "enable.auto.commit"
 _CONSUMER_PERCENT, _CLASSIC_PERCENT = 40, 45
@@ -101,7 +107,36 @@ def with_generated_cluster(spec: RunSpec) -> RunSpec:
     rng = Stream(spec.seed, "cluster")
     brokers, combined = rng.weighted(_BROKERS), rng.chance(1, 8)
     shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
-    return _with_settings(replace(spec, shape=shape), rng, kafka_config_with(spec.bugs, spec.mode, {}))
+    if feature_of(spec.mode, spec.seed) == Feature.OFFSETS_IN_ZOOKEEPER and not _has_own_consumers(spec):
+        spec = replace(spec, consumer_config=dict(_OFFSETS_IN_ZOOKEEPER))
+    needed = kafka_config_with(spec.bugs, spec.mode, {})
+    return _with_opt_in_faults(_with_settings(replace(spec, shape=shape), rng, needed), needed)
+
+
+def _has_own_consumers(spec: RunSpec) -> bool:
+    """Return whether the user, a bug or the workload decides which consumers the run has."""
+    old = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
+    return bool(old or consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)) or uses_transactions(
+        spec
+    )
+
+
+def _with_opt_in_faults(spec: RunSpec, needed: dict[str, str]) -> RunSpec:
+    """Return the spec with the kinds of fault of its seed's feature, and the settings that those need."""
+    kinds, settings = kinds_of_seed(spec.mode, spec.seed), {}
+    if not kinds or spec.draw_from != ALL:
+        return spec
+    if feature_of(spec.mode, spec.seed) == Feature.VOTER_CHANGES:
+        settings[DYNAMIC_QUORUM] = "true"
+    if LogDirectoryFailure.name in kinds:
+        settings["fencepost.log.directories"] = "2"
+    settings = {name: value for name, value in settings.items() if name not in needed | spec.properties}
+    return replace(
+        spec,
+        draw_from=",".join((ALL, *kinds)),
+        properties=spec.properties | settings,
+        sources=spec.sources | dict.fromkeys(settings, GENERATED),
+    )
 
 
 def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpec:
@@ -163,7 +198,9 @@ def _transaction_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, st
         settings |= random_settings(rng, ID_EXPIRY_RANGES, 1, needed)
     if rng.chance(1, 5) and not spec.producer_properties:
         settings |= random_settings(rng, PRODUCER_EXPIRY_RANGES, 1, fixed)
-    if rng.chance(1, 4) and spec.mode == "kraft" and TRANSACTION_VERSION not in fixed:
+    # ZooKeeper mode has no other version. If the seed has chosen the transactions, it has also chosen their risk.
+    is_chosen = rng.chance(1, 4) if spec.mode == "kraft" else not uses_transactions(replace(spec, draws_cluster=False))
+    if is_chosen and TRANSACTION_VERSION not in fixed:
         settings[TRANSACTION_VERSION] = "1"
     return settings
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.simulation.features import Feature, feature_of
 from fencepost.harness.simulation.json_fields import (
     FieldReader,
     is_a,
@@ -98,7 +99,7 @@ class RunSpec:
     assignments: the replicas of each partition by topic, preferred leader first, instead of Kafka's placement. The list
     repeats if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
     workload_kind: one of `WORKLOADS`, as in `--workload`. If it is empty, the workload has transactions if
-    transactional.id is set, or in some of the generated KRaft clusters. Not stored, because the workload is.
+    transactional.id is set, or in some of the generated clusters. Not stored, because the workload is.
     """
 
     seed: int
@@ -187,6 +188,8 @@ def uses_transactions(spec: RunSpec) -> bool:
         return spec.workload_kind == TRANSACTIONS
     if spec.producer_properties.get("transactional.id"):
         return True
+    if spec.draws_cluster and feature_of(spec.mode, spec.seed) == Feature.TRANSACTIONS:
+        return not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     is_chosen = Stream(spec.seed, "which workload").chance(_TRANSACTIONS_PERCENT, 100)
     return spec.draws_cluster and spec.mode == "kraft" and varies_clients(spec.seed) and is_chosen
 

@@ -11,6 +11,8 @@ from fencepost.model.kernel.simulation import Physics
 
 #: The operating system's timeouts are shortened with Kafka's. The speed of the hardware stays the same.
 _SHORTENED = Physics(retransmission_us=20_000, dirty_expire_us=3_000_000)
+#: A client may first have to end a transaction, of which each step can wait for a whole timeout.
+FINAL_ROUNDS = 5
 _SHAPE = Shape()
 _PHYSICS = {"campaign": _SHORTENED, SHORTENED: _SHORTENED}
 
@@ -109,8 +111,8 @@ class Phases:
 
     @property
     def latest_us(self) -> int:
-        """The latest end: such a client gets the time for the final reads once more."""
-        return 2 * self.end_us - self.final_us
+        """The latest end: such a client gets the time for the final reads again, a few times."""
+        return self.final_us + FINAL_ROUNDS * (self.end_us - self.final_us)
 
 
 def phases(mode: str, duration_us: int, effective: EffectiveConfig, shape: Shape = _SHAPE) -> Phases:

@@ -18,7 +18,7 @@ class KnownBug:
     also: other rules that it is known to violate.
     consumer_config: (property, value) pairs of the old consumer, if the bug is a setting. It then has no patches.
     kafka_config: (property, value) pairs of brokers and controllers: the bug itself, or what its patches need.
-    faults: kinds of fault that it needs and that campaigns do not use by default.
+    faults: kinds of fault that it needs and that only some seeds of the default campaign have.
     workload: the `--workload` that it needs, if only some seeds of the default campaign have that.
     consumer_properties: (property, value) pairs of current consumers that its patches need.
     """

@@ -1,4 +1,4 @@
-"""Failures inside a process that have no outside cause. They are generated only if `--faults` names them."""
+"""Failures inside a process that have no outside cause. These kinds are opt-in."""
 
 from typing import Any
 

@@ -157,7 +157,7 @@ class Kind:
     has_target: False for a kind that affects the whole cluster.
     default_target: the target if the fault has none; None makes the target required.
     modes: the cluster modes that support it.
-    only_if_named: it is generated only if `--faults` names it.
+    only_if_named: it is generated only if `--faults`, or the feature of a default seed, names it.
     hits_together: on a rack it is injected once for all servers, not once for each.
     heal_rank: at the heal, kinds with a lower rank are undone first.
     milder: a simpler kind that shrinking tries in its place. It must not need a field that this kind lacks.

@@ -1,4 +1,4 @@
-"""Changes to the voters of the metadata quorum (KIP-853). They are generated only if `--faults` names them.
+"""Changes to the voters of the metadata quorum (KIP-853). These kinds are opt-in.
 
 They need a dynamic quorum (`kraft.version` 1), so a run that has one of these kinds gets one. In a static quorum they
 are skipped.

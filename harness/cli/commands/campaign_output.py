@@ -21,6 +21,7 @@ from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.soak import SeedRange, Total
+from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import TRANSACTIONS
 from fencepost.harness.terminal import guarantees, junit, output
@@ -34,7 +35,7 @@ from fencepost.harness.text.words import joined, shape_words, workers_words
 from fencepost.histories.durations import clock, duration
 from fencepost.histories.plurals import count
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject
-from fencepost.nemesis.generators.selection import ALL, selected_kinds
+from fencepost.nemesis.generators.selection import ALL
 
 #: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.
 _RUN_OPTIONS = (
@@ -88,6 +89,7 @@ def print_campaign(
         first, *others = coverage_words(campaign.coverage.to_data(), *_known(campaign))
         screen.listed("coverage", [first], Rank.DETAIL)
         screen.listed("coverage", others, Rank.VERBOSE)
+        _add_untested(screen, campaign)
         ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
         screen.listed("migration", [ends] if ends else [], Rank.IMPORTANT)
         output.add_downtime(screen, campaign.away.to_data(), cluster.times_divided_by)
@@ -95,6 +97,16 @@ def print_campaign(
     _add_next(screen, campaign)
     guarantees.add_rule_table(screen, campaign.conclusion().claims)
     screen.show(campaign.verdict)
+
+
+def _add_untested(screen: Screen, campaign: Campaign) -> None:
+    """Add how much had no chance. --verbose names it; the lines about coverage have the faults."""
+    missed = untested(campaign)
+    if screen.verbose:
+        lists = {"fencing checks that never refused": missed.fencing_checks, "rules never checked": missed.rules}
+        screen.listed("untested", [f"{what}: {', '.join(names)}" for what, names in lists.items() if names])
+    elif any(missed):
+        screen.listed("untested", [f"{missed.words()}; --verbose names them"], Rank.RUN)
 
 
 def _runs_words(campaign: Campaign) -> str:
@@ -194,7 +206,9 @@ def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int
     """Return "seeds 3, 8 and 9". A seed of an application has its scenario: "seed 2 (zombie)"."""
     has_schedules = campaign.config.spec.faults is not None
     seeds = [
-        f"{one.seed} ({one.extra['schedule']})" if has_schedules and "schedule" in one.extra else str(one.seed)
+        f"{one.seed} ({one.extra['schedule']})"
+        if has_schedules and "schedule" in one.extra
+        else f"{one.seed}{' (a branch)' if one.branches.failed else ''}"
         for one in outcomes[:MAX_SEEDS]
     ]
     seeds += [f"{total - len(seeds):,} more"] if total > len(seeds) else []
@@ -277,9 +291,8 @@ def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[s
     from fencepost.harness.simulation.execution import branches_of
     from fencepost.model.protocol import errors
 
-    spec = campaign.config.spec
     codes = sorted(value for name, value in vars(errors).items() if name.isupper() and isinstance(value, str))
-    return selected_kinds(spec.draw_from, spec.mode), codes, branches_of(spec.mode)
+    return possible_faults(campaign), codes, branches_of(campaign.config.spec.mode)
 
 
 def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
@@ -291,7 +304,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     of_model = {
         "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
         "away": campaign.away.to_data(),
-        "never": never_reached(campaign.coverage.to_data(), *_known(campaign)),
+        "never": never_reached(campaign.coverage.to_data(), *_known(campaign)) | untested(campaign)._asdict(),
         "judged": cluster_under_test(config.spec).to_data(),
         "not_modelled": list(config.not_modelled),
         "may_decide": config.may_decide,

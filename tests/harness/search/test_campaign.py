@@ -16,6 +16,7 @@ from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
+from fencepost.harness.simulation.features import kinds_of_features
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import StoreError
 from fencepost.histories.store import read_json
@@ -240,7 +241,7 @@ def test_the_text_of_a_campaign(config, capsys):
     assert re.search(r"runs 20/20 seeds in 0:\d\d; kraft, 3 controllers, 3 brokers, 15 s each", text)
     assert "seed 7 also broke LogMatching" in text
     assert "seed 14 fencepost replay store/kraft-14" in text
-    assert f"1 of {len(kinds_of('kraft'))} kinds of fault, 19 controller failovers" in text
+    assert f"1 of {len(kinds_of('kraft') + kinds_of_features('kraft'))} kinds of fault, 19 controller failovers" in text
 
 
 def test_verbose_prints_coverage_gaps_and_each_expected_loss(config, capsys):
@@ -331,6 +332,8 @@ def test_the_json_of_a_campaign(config, capsys):
     assert data["excused"] == []
     assert (data["sought"], data["found"]) == ([], [7])
     assert data["failures"] == [{"rule": "ElectionSafety", "seeds": [7], "replay": "fencepost replay store/kraft-7"}]
-    assert set(data["never"]["faults"]) == {*kinds_of("kraft")} - {"pause"}
+    assert set(data["never"]["faults"]) == {*kinds_of("kraft"), *kinds_of_features("kraft")} - {"pause"}
+    assert "LogMatching" in data["never"]["rules"]
+    assert {"ElectionSafety", "ZkWriteFencing", "VerifySucceeds", "NoLostSend"}.isdisjoint(data["never"]["rules"])
     assert "REQUEST_TIMED_OUT" in data["never"]["errors"]
     assert "leader-start" in data["never"]["branches"]

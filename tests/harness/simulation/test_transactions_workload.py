@@ -27,7 +27,8 @@ def test_a_third_of_the_generated_kraft_clusters_has_transactions():
         return sum(uses_transactions(RunSpec(seed, **fields)) for seed in range(500))
 
     assert 140 <= share(draws_cluster=True) <= 180
-    assert share() == share(draws_cluster=True, mode="zk") == share(draws_cluster=True, workload_kind="plain") == 0
+    assert share(draws_cluster=True, mode="zk") == 60
+    assert share() == share(draws_cluster=True, workload_kind="plain") == 0
     assert share(mode="zk", workload_kind="transactions") == 500
     assert share(workload=[], workload_kind="transactions") == 0
 

@@ -1,0 +1,51 @@
+"""The opt-in features that some seeds of the default campaign use, so that a campaign leaves none untested."""
+
+from enum import Enum, auto
+
+
+class Feature(Enum):
+    """What a seed adds to the generated cluster."""
+
+    VOTER_CHANGES = auto()
+    #: Stalled threads, an exception in the controller, and the failure of one log directory of several.
+    PARTIAL_FAILURES = auto()
+    TRANSACTIONS = auto()
+    OFFSETS_IN_ZOOKEEPER = auto()
+
+
+_ROUND_SEEDS = 25
+#: By mode, the feature of each place in a round of seeds. These places have general episodes, which suit any cluster.
+_FEATURES: dict[str, dict[int, Feature]] = {
+    "kraft": {
+        **dict.fromkeys((12, 15, 19, 22), Feature.VOTER_CHANGES),
+        **dict.fromkeys((14, 24), Feature.PARTIAL_FAILURES),
+    },
+    "zk": {
+        **dict.fromkeys((12, 19, 22), Feature.TRANSACTIONS),
+        **dict.fromkeys((14, 24), Feature.PARTIAL_FAILURES),
+        15: Feature.OFFSETS_IN_ZOOKEEPER,
+    },
+    "migration": {14: Feature.PARTIAL_FAILURES},
+}
+_STALLS = ("late-timers", "full-queue")
+_KINDS: dict[tuple[str, Feature | None], tuple[str, ...]] = {
+    ("kraft", Feature.VOTER_CHANGES): ("add-controller", "remove-controller", "move-controller"),
+    ("kraft", Feature.PARTIAL_FAILURES): (*_STALLS, "controller-exception", "log-directory-failure"),
+    ("zk", Feature.PARTIAL_FAILURES): (*_STALLS, "log-directory-failure"),
+    ("migration", Feature.PARTIAL_FAILURES): (*_STALLS, "controller-exception"),
+}
+
+
+def feature_of(mode: str, seed: int) -> Feature | None:
+    """Return the feature that a seed uses if it generates its cluster."""
+    return _FEATURES[mode].get(seed % _ROUND_SEEDS)
+
+
+def kinds_of_seed(mode: str, seed: int) -> tuple[str, ...]:
+    """Return the opt-in kinds of fault that the seed's feature adds to `--faults all`."""
+    return _KINDS.get((mode, feature_of(mode, seed)), ())
+
+
+def kinds_of_features(mode: str) -> tuple[str, ...]:
+    """Return the opt-in kinds of fault that any seed adds."""
+    return tuple(dict.fromkeys(kind for seed in _FEATURES[mode] for kind in kinds_of_seed(mode, seed)))
