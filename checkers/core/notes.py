@@ -26,6 +26,8 @@ class NoteKind(StrEnum):
     UNTIL_NOT_REACHED = "until-not-reached"
     #: The feed began before its consumers were ready.
     EARLY_FEED = "early-feed"
+    #: Requests of a feed did not succeed.
+    FAILED_REQUESTS = "failed-requests"
     #: An operation never succeeded.
     NEVER_SUCCEEDED = "never-succeeded"
     #: A real cluster did not serve although there was no fault.

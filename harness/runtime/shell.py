@@ -11,7 +11,8 @@ import shlex
 import signal
 import subprocess
 import tempfile
-from collections.abc import Mapping
+import time
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import IO
 
@@ -21,6 +22,7 @@ from fencepost.histories.errors import InputError
 TAIL_BYTES = 4_000
 #: The exit codes of a shell that cannot start a program (POSIX, Shell Command Language, 2.8.2).
 _NOT_STARTED = {126: "the program is not executable", 127: "the program was not found"}
+_LOOK_S = 0.1
 #: `${name}` is a variable of the shell.
 _PLACEHOLDER = re.compile(r"(?<![$\\])\{(\w+)\}")
 _TOKEN = re.compile(rf"{_PLACEHOLDER.pattern}|\$\(|.", re.DOTALL)
@@ -92,6 +94,7 @@ class ShellCommand:
         keep_bytes: int = TAIL_BYTES,
         merges_output: bool = False,
         survives_interrupt: bool = False,
+        ends_when_full: bool = False,
     ) -> Finished:
         """Run the command without input. At the time limit it is killed with its children; otherwise they continue.
 
@@ -99,6 +102,7 @@ class ShellCommand:
         keep_bytes: how much of `stdout` is kept.
         merges_output: `stdout` gets both outputs.
         survives_interrupt: the command continues after Ctrl-C.
+        ends_when_full: it is killed once it has printed more than `keep_bytes`.
         """
         # The output goes to files, because a background process would keep a pipe open.
         with tempfile.TemporaryFile() as stdout, tempfile.TemporaryFile() as stderr:
@@ -114,12 +118,15 @@ class ShellCommand:
                 )
             except OSError as error:
                 return Finished(None, f"cannot be run: {error.strerror}")
-            code = _wait(process, limit_s, survives_interrupt)
+
+            def is_full() -> bool:
+                return os.fstat(stdout.fileno()).st_size > keep_bytes
+
+            code = _wait(process, limit_s, survives_interrupt, lambda: ends_when_full and is_full())
             no_result = f"did not end within {limit_s:g} s" if code is None else None
             if code in _NOT_STARTED:
                 no_result = f"cannot be run: {_NOT_STARTED[code]}"
-            is_truncated = os.fstat(stdout.fileno()).st_size > keep_bytes
-            return Finished(code, no_result, _tail(stdout, keep_bytes), _tail(stderr, TAIL_BYTES), is_truncated)
+            return Finished(code, no_result, _tail(stdout, keep_bytes), _tail(stderr, TAIL_BYTES), is_full())
 
 
 def _substituted(text: str, values: Mapping[str, str]) -> str:
@@ -152,10 +159,16 @@ def _track_quotes(opened: list[str], token: str) -> None:
         opened.append(")" if token.endswith("(") else token)
 
 
-def _wait(process: "subprocess.Popen[bytes]", limit_s: float, survives_interrupt: bool) -> int | None:
+def _wait(
+    process: "subprocess.Popen[bytes]", limit_s: float, survives_interrupt: bool, must_end: Callable[[], bool]
+) -> int | None:
+    deadline_s = time.monotonic() + limit_s
     try:
-        return process.wait(limit_s)
-    except subprocess.TimeoutExpired:
+        while (left_s := deadline_s - time.monotonic()) > 0 and not must_end():
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                return process.wait(min(left_s, _LOOK_S))
+        if process.poll() is not None:
+            return process.returncode
         _kill(process)
         return None
     except BaseException:

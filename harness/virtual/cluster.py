@@ -47,6 +47,8 @@ class VirtualCluster(DeployedCluster):
             raise InputError(f"{command.option} cannot reach a service in virtual time; use setup, or real time")
         for dependency in deployment.dependencies:
             raise InputError(f"dependency.{dependency.name} cannot be reached in virtual time; use real time")
+        if deployment.endpoints:
+            raise InputError("a feed with url cannot reach a service in virtual time; use real time")
         if deployment.schema_registry is not None:
             raise InputError("--schema-registry cannot be reached in virtual time; use real time")
         if deployment.cluster.tls or deployment.cluster.client_certs or deployment.cluster.users.names:

@@ -68,6 +68,10 @@ class ContentSpec:
             hashes.append(None if content is None else hasher.hexdigest())
         return hashes
 
+    def hashes_of_texts(self, ids: Iterable[str | None]) -> list[str | None]:
+        """Like `hashes`, for the ids of a command or of requests."""
+        return self.hashes(None if one is None else one.encode(errors="replace") for one in ids)
+
     def ids_of(self, records: Iterable[ClientRecord], topic: str, schemas: KnownSchemas) -> Ids:
         """Find the ids of some records of a topic."""
         place, ids = self.place_in(topic), Ids([], [])

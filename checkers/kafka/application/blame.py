@@ -113,6 +113,11 @@ def skipped(
         for send in each.sends
         if send in reader.contents and name in reader.contents[send].ids
     ]
+    if record is None and name in (reader.facts.accepted_ids or ()) and not any(one.is_acknowledged for one in tried):
+        return Party.APPLICATION.blamed(
+            f"it answered the request with success, but its record was never {'acknowledged' if tried else 'sent'}",
+            "Answer only after the acknowledgement, or keep the record in an outbox",
+        ), tried[-1].events if tried else ()
     if tried:
         return _after_attempt(tried[-1], record is None), tried[-1].events
     if record is None:

@@ -34,6 +34,8 @@ class Facts:
     environment_gap: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
         The header stores it as `doubt`.
     committing: the groups that commit offsets in a run without faults.
+    accepted_ids: those of the HTTP requests of a feed that have succeeded; None without such a feed.
+    unsure_ids: those of its other requests, which may have taken effect. None is an id that is not known.
     fed: the topics of `--feed`.
     services: the name of each instance's service, if they have names.
     exits: [instance, index of the next event] for each process that has ended by itself.
@@ -67,6 +69,8 @@ class Facts:
     environment_gap: str | None = None
     committing: Sequence[str] = ()
     fed: Sequence[str] = ()
+    accepted_ids: Sequence[str] | None = None
+    unsure_ids: Sequence[str | None] = ()
     services: Sequence[str] = ()
     exits: Sequence[Sequence[int]] = ()
     droppable: Sequence[str | None] = ()

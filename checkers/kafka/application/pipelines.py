@@ -93,12 +93,14 @@ class Pipeline:
 
     def __init__(self, reader: ApplicationReader, progress: Progress, sources: list[str], sinks: list[str], end: Event):
         self._reader, self._progress, self._sources, self._sinks, self._end = reader, progress, sources, sinks, end
-        self._source = ", ".join(sources) or "--input-ids"
+        self._source = ", ".join(sources) or ("--input-ids" if reader.facts.accepted_ids is None else "the HTTP feed")
         self._sink = ", ".join(sinks) or "--output-ids"
         self.gaps: list[str] = []
         self._without_id = 0
         self._inputs = self._by_id(sources, reader.facts.input_ids)
         self._outputs = self._by_id(sinks, reader.facts.output_ids)
+        if not sources:
+            self._add_requests()
         self._aborted = self._take_aborted()
         # Where the id was in the unreadable value, the application may have made one up.
         strangers = max(0, len(self._outputs.keys() - self._inputs.keys()) - reader.facts.droppable.count(None))
@@ -125,6 +127,15 @@ class Pipeline:
         if self._without_id:
             self.gaps += [f"{words}; check --key" for words in without_id_words(self._reader, without_id)]
         return found
+
+    def _add_requests(self) -> None:
+        """A request that has failed is an input only if it has an output. It must not have two."""
+        facts = self._reader.facts
+        requests = Counter([*(facts.accepted_ids or ()), *(one for one in facts.unsure_ids if one in self._outputs)])
+        unknown = [name for name in self._outputs if name not in requests and name not in self._inputs]
+        if len(unknown) < len(self._outputs):
+            requests.update(unknown[: facts.unsure_ids.count(None)])
+        self._inputs |= {str(name): [None] * number for name, number in requests.items()}
 
     def _take_aborted(self) -> list[Stored]:
         """Remove the outputs whose ids only aborted inputs have, and return those inputs."""
@@ -172,7 +183,13 @@ class Pipeline:
             self.gaps.append("--output-ids printed no id; check that it reads what the application writes")
             self._inputs.clear()
         elif not self._inputs:
-            lack = "has no committed record with an id" if self._sources else "printed no id"
+            lack = (
+                "has no committed record with an id"
+                if self._sources
+                else "printed no id"
+                if facts.accepted_ids is None
+                else "had no success"
+            )
             self.gaps.append(f"{self._source} {lack}, so the pipeline was not tested")
         elif strangers == len(self._outputs) > 0:
             self.gaps.append(f"no record of {self._sink} has the id of a record of {self._source}; check --key")

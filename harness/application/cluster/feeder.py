@@ -1,27 +1,28 @@
 """`--feed`: writes an application's input at a steady rate while it runs."""
 
+import math
 import threading
 from collections.abc import Sequence
 from typing import Self
 
-from fencepost.harness.application.cluster.topic_access import Writer, new_record
+from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
+from fencepost.harness.application.cluster.request_sender import RequestSender
+from fencepost.harness.application.cluster.topic_access import Writer
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.wire.codec.batches import ClientRecord
+from fencepost.harness.payloads.schemas import PayloadError
 from fencepost.histories.errors import InputError
 
-#: The ids of each feed begin at a multiple of this, so that they differ from those of a setup and of other feeds.
-ID_STEP = 100_000_000
 #: A faster feed writes batches.
 _LEAST_TICK_S, _MOST_TICK_S = 0.1, 0.5
 #: Without a duration, a feed writes for at least this time, and for this time after the recovery.
 FEED_US, _AFTER_RECOVERY_US = 20_000_000, 5_000_000
 
 
-def fed_record(feed: Feed, record_id: int, time_ms: int) -> ClientRecord:
-    """Return the record of a feed with this id."""
-    headers = [(name, template.filled(record_id, time_ms)) for name, template in feed.headers]
-    return new_record(feed.key.filled(record_id, time_ms), feed.value.filled(record_id, time_ms), headers)
+def least_us(feeds: Sequence[Feed]) -> int:
+    """Return how long feeds write without a duration and without faults. One that does not repeat writes all."""
+    lengths_us = (FEED_US if one.repeats else math.ceil(len(one.samples) / one.per_second * 1e6) for one in feeds)
+    return max(lengths_us, default=FEED_US)
 
 
 class Feeder:
@@ -30,6 +31,7 @@ class Feeder:
     duration_us: how long it writes. With None it goes on until after the recovery, of which `steer` tells it.
     is_amount_fixed: without a duration, it holds its last records back until then, instead of writing more.
     written_us: how much of its duration it has written.
+    sender: set it before the start, if a feed has an endpoint.
     failure: why it has given up, or None.
     """
 
@@ -38,10 +40,13 @@ class Feeder:
     ) -> None:
         self._server, self._feeds, self._end_us = server, feeds, duration_us
         self._is_steered, self._is_amount_fixed = duration_us is None, is_amount_fixed
+        self._is_amount_fixed |= not any(feed.repeats for feed in feeds)
+        self._least_us = least_us(feeds)
         self._began_s = server.monotonic_s()
         self._is_over = threading.Event()
         self._writer = Writer(server, self._is_over)
         self.written_us = 0
+        self.sender: RequestSender | None = None
         self.failure: str | None = None
 
     def __enter__(self) -> Self:
@@ -64,7 +69,8 @@ class Feeder:
         if not has_recovered:
             self._end_us = None
         elif self._end_us is None:
-            self._end_us = FEED_US if self._is_amount_fixed else max(FEED_US, self._elapsed_us() + _AFTER_RECOVERY_US)
+            wanted_us = 0 if self._is_amount_fixed else self._elapsed_us() + _AFTER_RECOVERY_US
+            self._end_us = max(self._least_us, wanted_us)
 
     def _elapsed_us(self) -> int:
         return round((self._server.monotonic_s() - self._began_s) * 1_000_000)
@@ -76,15 +82,25 @@ class Feeder:
             self._server.sleep(tick_s)
             before_us, due_us, end_us = fed_us, self._elapsed_us() - held_us, self._end_us
             if end_us is None and self._is_amount_fixed:
-                end_us = max(fed_us, FEED_US - _AFTER_RECOVERY_US)
+                end_us = max(fed_us, self._least_us - _AFTER_RECOVERY_US, self._least_us // 2)
             fed_us = due_us if end_us is None else min(due_us, end_us)
             held_us += due_us - fed_us
             for place, feed in enumerate(self._feeds, 1):
-                numbers, time_ms = range(feed.due(before_us), feed.due(fed_us)), self._server.time_ms()
-                records = [fed_record(feed, place * ID_STEP + number, time_ms) for number in numbers]
                 try:
-                    self._writer.write(feed.topic, records, None)
-                except InputError as error:
-                    self.failure = None if self._is_over.is_set() else f"--feed: {error}"
+                    self._write(feed, range(place * ID_STEP + feed.due(before_us), place * ID_STEP + feed.due(fed_us)))
+                except (InputError, PayloadError) as error:
+                    where = f"a record for {feed.topic}: " if isinstance(error, PayloadError) else ""
+                    self.failure = None if self._is_over.is_set() else f"--feed: {where}{error}"
                     return
             self.written_us = fed_us
+        while self.sender is not None and not (self.sender.is_idle or self._is_over.is_set()):
+            self._server.sleep(tick_s)
+
+    def _write(self, feed: Feed, ids: range) -> None:
+        time_ms = self._server.time_ms()
+        if feed.endpoint is None:
+            self._writer.write(feed.topic, [fed_record(feed, one, time_ms) for one in ids], None)
+            return
+        assert self.sender is not None
+        for one in ids:
+            self.sender.send(feed, one, time_ms)

@@ -32,7 +32,7 @@ from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
 from fencepost.harness.application.deployment.security import GivenUsers, Security
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.application.processes.command import RUN_DIR, SCHEMA_REGISTRY, Command
+from fencepost.harness.application.processes.command import PORT, RUN_DIR, SCHEMA_REGISTRY, Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.processes.output_tail import LINES, hiding, inherited_secrets
 from fencepost.harness.application.processes.real_supervisor import RealSupervisor
@@ -359,6 +359,8 @@ class LiveCluster:
         self._require_running("it starts no command")
         numbers, given = range(len(self.server.execution.hosts)), dict(enumerate(command.variables))
         variables = [{**self.dependencies.variables_of(number), **given.get(number, {})} for number in numbers]
+        for number, port in self.course.ports.items():
+            variables[number][PORT] = str(port)
         supervisor = self.new_supervisor(command._replace(variables=variables), instances or numbers)
         self._supervisors.append(supervisor)
         supervisor.start()

@@ -29,7 +29,7 @@ class _PacedFeeder(Feeder):
     """Writes only as far as it has been allowed to."""
 
     def __init__(self, server: ClusterServer, course: Course, total_us: int) -> None:
-        super().__init__(server, course.deployment.feeds, total_us)
+        super().__init__(server, course.feeds, total_us)
         self._writer = self.writer = UnusualWriter(server, self._is_over, course)
         #: The position that it may reach, when it is to be there, and its speed until then.
         self._goal = 0, 0.0, math.inf

@@ -5,8 +5,9 @@ from collections.abc import Callable, Sequence
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.harness.application.cluster.feeder import FEED_US, Feeder
+from fencepost.harness.application.cluster.feeder import Feeder, least_us
 from fencepost.harness.application.cluster.readiness import Readiness
+from fencepost.harness.application.cluster.request_sender import RequestSender
 from fencepost.harness.application.cluster.topic_access import Writer
 from fencepost.harness.application.cluster.watch import WATCH_S, ProgressWatch, Status
 from fencepost.harness.application.deployment.course import Course
@@ -15,6 +16,7 @@ from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.wire.server import WireServer
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import InputError
 
@@ -40,11 +42,10 @@ class RunningServices:
         self._started: list[tuple[Service, Supervisor]] = []
         self._feeder: Feeder | None = None
         self._closing = contextlib.ExitStack()
-        inputs = {topic for pipeline in course.expected.pipelines for topic in pipeline.inputs}
+        self._sender: RequestSender | None = None
+        self._inputs = set(self._deployment.fed).union(*(pipeline.inputs for pipeline in course.expected.pipelines))
         with server.locked() as execution:
-            self._readiness = Readiness(
-                execution, inputs.union(self._deployment.fed), course.expected.recover_within_us
-            )
+            self._readiness = Readiness(execution, self._inputs, course.expected.recover_within_us)
 
     def start(self, supervise: Callable[[Command, Sequence[int]], Supervisor]) -> bool:
         """Start the services, and the feeds once they are ready. Return whether the run can go on.
@@ -57,11 +58,14 @@ class RunningServices:
         if not all(self._prepare(service, supervisor) for service, supervisor in self._started):
             return False
         if deployment.feeds:
-            if not self._wait_for_readers():
+            if not self._wait_for_listeners() or (self._inputs and not self._wait_for_readers()):
                 self._note_early_end()
                 return False
             self._note_start_of_feed()
-            self._feeder = self._closing.enter_context(self._new_feeder())
+            self._feeder = self._new_feeder()
+            if self._sender is not None:
+                self._feeder.sender = self._closing.enter_context(contextlib.closing(self._sender))
+            self._closing.enter_context(self._feeder)
         return True
 
     def wait_for_feed(self) -> bool:
@@ -70,15 +74,15 @@ class RunningServices:
             return True
 
         def is_fed(status: Status) -> bool:
-            feeder.steer(status.is_back)
+            feeder.steer(status.is_back and not self._may_answer_again(status))
             return feeder.is_done
 
-        limit_us = (self._deployment.duration_us or FEED_US) + self._deployment.timeout_us
+        limit_us = (self._deployment.duration_us or least_us(self._course.feeds)) + self._deployment.timeout_us
         is_done = self._wait(is_fed, limit_us, self._late("caught up"), "the feed is writing")
         if not feeder.is_done:
             self._note_early_end()
         self.close()
-        return is_done and feeder.failure is None
+        return is_done and not self._course.failures
 
     def wait_for_end(self) -> None:
         """Wait until the services have ended, or are to be stopped."""
@@ -109,7 +113,7 @@ class RunningServices:
 
     def _new_feeder(self) -> Feeder:
         deployment = self._deployment
-        return Feeder(self._server, deployment.feeds, deployment.duration_us, deployment.expected.needs_baseline)
+        return Feeder(self._server, self._course.feeds, deployment.duration_us, deployment.expected.needs_baseline)
 
     def _prepare(self, service: Service, supervisor: Supervisor) -> bool:
         """Wait for the service's `ready`, and run its `after-ready`."""
@@ -148,15 +152,37 @@ class RunningServices:
         self._course.note_failures([f"service {service.name} did not become ready: {why}"])
         return False
 
+    def _running(self) -> list[int]:
+        return [number for _, supervisor in self._started for number in supervisor.running]
+
+    def _may_answer_again(self, status: Status) -> bool:
+        """Whether the requests of a feed fail after a fault, and the service still has time to recover."""
+        healed_us = self._progress.healed_us
+        has_time = healed_us > 0 and status.time_us < healed_us + status.limit_us
+        return has_time and self._sender is not None and self._sender.is_failing
+
+    def _wait_for_listeners(self) -> bool:
+        if not self._deployment.endpoints:
+            return True
+        assert isinstance(self._server, WireServer)
+        sender = self._sender = RequestSender(self._course, self._server.clock, self._running)
+        late = self._late("opened the port of the feed's url", "give it that port, such as {port}, or raise --timeout")
+        words = f"waiting until the service listens on {sender.closed_address()}"
+        return self._wait(lambda _: sender.closed_address() is None, self._deployment.timeout_us, late, words)
+
     def _wait_for_readers(self) -> bool:
+        # A service that only takes requests does nothing in Kafka before the first.
+        served = {one.service for one in self._deployment.endpoints}
+        served -= {one.name for one in self._deployment.services if any(each.inputs for each in one.pipelines)}
+
         def is_due(status: Status) -> bool:
-            running = [number for _, supervisor in self._started for number in supervisor.running]
+            running = [one for one in self._running() if self._deployment.instances[one].name not in served]
             with self._server.locked():
                 # A fault can delay the start. But a scenario waits for the input.
                 is_delayed = status.is_starting or self._progress.healed_us > self._server.execution.cluster.now_us
                 if is_delayed and not self._course.scenarios:
                     self._readiness.restart_clock()
-                return self._readiness.is_due(running)
+                return self._readiness.is_due(running or self._running())
 
         late = self._late("begun to read", "check the topics of --feed and --pipeline, or raise --timeout")
         return self._wait(is_due, self._deployment.timeout_us, late, "waiting until the input is being read")

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.groups import Standing
+from fencepost.checkers.kafka.application.pipelines import stored_in
 from fencepost.checkers.kafka.application.progress import Progress, end_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
@@ -195,6 +196,8 @@ class ProgressWatch:
         if undecided := [one for one in standings if one.exempt]:
             is_lacking = any(map(progress.lacks_output, undecided))
             wanted_us = max(wanted_us, progress.limit_us if is_lacking else _QUIET_US)
+        if not words and self._owes_output(now_us):
+            wanted_us = max(wanted_us, progress.limit_us)
         if next_fault_us is not None:
             wanted_us = max(wanted_us, _PATIENCE_US)
         is_done = self._done_us is not None and (
@@ -219,6 +222,17 @@ class ProgressWatch:
             limit_us=progress.limit_us,
             behind=instances or range(len(reader.facts.hosts)),
         )
+
+    def _owes_output(self, now_us: int) -> bool:
+        """Whether a request has succeeded, and has no output yet. If none has, the ids are probably not the same."""
+        if not self._course.accepted_ids:
+            return False
+        self._read_contents(now_us)
+        reader, spec = self._reader, self._server.execution.wire_spec.contents or ContentSpec()
+        sinks = [topic for sources, outputs in reader.facts.topics if not sources for topic in outputs]
+        written = {reader.contents[one.send].ids[one.place] for one in stored_in(reader, sinks)}
+        accepted = set(spec.hashes_of_texts(self._course.accepted_ids))
+        return bool(accepted & written and accepted - written)
 
     def _quiet_for_us(self, progress: Progress) -> int:
         """The whole time limit is for work that is not visible or has not begun, and for a relay with rows left."""

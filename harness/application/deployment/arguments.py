@@ -155,14 +155,19 @@ def wire_spec_of(deployment: Deployment, seed: int) -> WireSpec:
     return replace(spec, run=run, contents=contents, users=cluster.users.passwords, schemas=unframed)
 
 
-def check_combination(expected: Expectations) -> None:
-    """Refuse pipelines, expectations and commands that do not fit together."""
+def check_combination(expected: Expectations, has_requests: bool) -> None:
+    """Refuse pipelines, expectations and commands that do not fit together.
+
+    has_requests: a feed sends HTTP requests, whose ids are the input of a pipeline.
+    """
+    if has_requests:
+        _check_requests(expected)
     for side, option, command, example in (
         (0, "--input-ids", expected.input_ids, ":events"),
         (1, "--output-ids", expected.output_ids, "orders:"),
     ):
         open_ended = [pipeline for pipeline in expected.pipelines if not pipeline[side]]
-        if open_ended and command is None:
+        if open_ended and command is None and not (side == 0 and has_requests):
             raise InputError(f"pipeline {open_ended[0]}: name a topic on both sides, or give {option} COMMAND")
         if command is not None and len(open_ended) != 1:
             raise InputError(
@@ -175,6 +180,16 @@ def check_combination(expected: Expectations) -> None:
     if expected.expect == "final" and expected.output_ids is not None:
         raise InputError(
             "--expect final: it compares the values of keys, and --output-ids prints only ids; use --verify"
+        )
+
+
+def _check_requests(expected: Expectations) -> None:
+    if expected.needs_baseline:
+        raise InputError(f"--expect {expected.expect}: faults change which HTTP requests succeed; use --verify")
+    open_ended = [pipeline for pipeline in expected.pipelines if not pipeline.inputs]
+    if open_ended[1:] or not (open_ended or expected.verify):
+        raise InputError(
+            'a feed with url needs exactly one pipeline without input topics, such as pipeline = ":orders"'
         )
 
 

@@ -42,7 +42,7 @@ def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed
         expected=given.expectations(services),
         cluster=given.cluster(),
         services=services,
-        feeds=given.feeds(),
+        feeds=tuple(_with_service(feed, services) for feed in given.feeds()),
         schemas=() if file is None else file.schemas,
         schema_registry=given.schema_registry(),
         dependencies=given.dependencies(),
@@ -54,8 +54,22 @@ def describe(arguments: Mapping[str, Any], file: ConfigFile | None = None, typed
         keeps_records=arguments.get("records", True),
         file=None if file is None else file.path,
     )
+    reading.check_combination(deployment.expected, bool(deployment.endpoints))
     _check_topics(deployment)
     return deployment
+
+
+def _with_service(feed: Feed, services: Sequence[Service]) -> Feed:
+    """By default, requests go to the service whose pipeline has no input topic."""
+    if feed.endpoint is None:
+        return feed
+    owners = [one for one in services if any(not pipeline.inputs for pipeline in one.pipelines)] or services
+    name, names = feed.endpoint.service or (None if owners[1:] else owners[0].name), [one.name for one in services]
+    if name is None and not feed.endpoint.address.port:
+        raise InputError(f'feed.{feed.topic}: say whose {{port}} it means, as in service = "{names[0]}"')
+    if name is not None and name not in names:
+        raise InputError(f"feed.{feed.topic}: there is no service {name!r:.60}; {did_you_mean(name, names)}")
+    return replace(feed, endpoint=replace(feed.endpoint, service=name))
 
 
 def _check_topics(deployment: Deployment) -> None:
@@ -103,7 +117,7 @@ class _Given:
             *(one for each in services for one in each.pipelines),
         ]
         places = reading.read_id_places(self._values.get("key", ()))
-        expected = Expectations(
+        return Expectations(
             key=places.pop("", "key"),
             topic_keys=places,
             expect=self._values.get("expect", "each"),
@@ -115,8 +129,6 @@ class _Given:
             input_ids=self.shell_command("input_ids"),
             output_ids=self.shell_command("output_ids"),
         )
-        reading.check_combination(expected)
-        return expected
 
     def feeds(self) -> tuple[Feed, ...]:
         """`--feed` replaces the feeds of the file, and keeps the templates of its topic."""

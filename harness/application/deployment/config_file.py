@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -14,7 +14,8 @@ from fencepost.harness.application.deployment.arguments import (
     read_topics,
 )
 from fencepost.harness.application.deployment.dependencies import Dependency, read_dependencies
-from fencepost.harness.application.deployment.feeds import MOST_PER_SECOND, Feed, Template, rate_in, read_feed
+from fencepost.harness.application.deployment.feed_tables import read_feeds
+from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
 from fencepost.harness.application.deployment.topic_schemas import TopicSchema, read_schemas
 from fencepost.histories.errors import InputError
@@ -48,20 +49,6 @@ def _checked_by(read: Convert) -> Convert:
 
 def _described(convert: Convert, *keys: str) -> dict[str, Key]:
     return {key: Key(convert, key.replace("-", "_")) for key in keys}
-
-
-def _rate(value: object) -> float:
-    if (rate := rate_in(str(value))) is None:
-        raise InputError(f"it must be the records per second, above 0 and at most {MOST_PER_SECOND:,}")
-    return rate
-
-
-def _template(value: object) -> Template:
-    return Template(values.text(value))
-
-
-def _headers(value: object) -> tuple[tuple[str, Template], ...]:
-    return tuple((name, Template(text)) for name, text in values.pairs(value).items())
 
 
 def _id_places(value: object) -> list[str]:
@@ -116,7 +103,6 @@ SERVICE_KEYS: dict[str, Convert] = {
     "environment": _environment,
     **dict.fromkeys(("ready", "after-ready", "kill", "pause", "resume"), values.shell_line),
 }
-FEED_KEYS: dict[str, Convert] = {"rate": _rate, "key": _template, "value": _template, "headers": _headers}
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -159,7 +145,7 @@ def read_config(path: Path) -> ConfigFile:
             if negation in settings:
                 settings[key] = not settings.pop(negation)
         services = {name: _service(name, table) for name, table in settings.pop("service", {}).items()}
-        feeds = _feeds(settings.pop("feed", []))
+        feeds = read_feeds(settings.pop("feed", []), path.parent, KEYS)
         dependencies = read_dependencies(settings.pop("dependency", {}), str(path.parent), KEYS)
         schemas = tuple(read_schemas(settings.pop("schema", {}), path.parent, KEYS))
         if services and "command" in settings:
@@ -188,15 +174,3 @@ def _service(name: str, table: object) -> dict[str, Any]:
         if service.get("instances") == 0:
             raise InputError("instances: it must be at least 1")
     return service
-
-
-def _feeds(given: object) -> tuple[Feed, ...]:
-    if not isinstance(given, dict):
-        with inside("feed"):
-            return tuple(map(read_feed, values.words(given)))
-    feeds = []
-    for topic, table in values.topic_tables("feed", given, FEED_KEYS):
-        with inside(f"feed.{topic}"):
-            fields, feed = read_keys(table, FEED_KEYS, KEYS), Feed(topic)
-            feeds.append(replace(feed, per_second=fields.pop("rate", feed.per_second), **fields))
-    return tuple(feeds)

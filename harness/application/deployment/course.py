@@ -9,6 +9,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.application.deployment.description import Deployment, Expectations
+from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.unusual import Unusual
 from fencepost.harness.application.processes.signalled import Signalled
 from fencepost.harness.wire.broker.census import Tallies
@@ -116,6 +117,14 @@ class Course:
     #: Further files of the stored run, which hold the application's text: name -> what writes it.
     files: dict[str, Callable[[Path], None]] = field(default_factory=dict)
 
+    #: Those of the deployment, as they were prepared after the setup.
+    feeds: Sequence[Feed] = ()
+    #: By instance, the port on which it takes the requests of a feed.
+    ports: dict[int, int] = field(default_factory=dict)
+    #: The ids of the requests that have succeeded, and of the others. None is an id that only the response had.
+    accepted_ids: list[str] = field(default_factory=list)
+    unsure_ids: list[str | None] = field(default_factory=list)
+
     #: The lines of `--input-ids` and `--output-ids`.
     input_ids: list[str] | None = None
     output_ids: list[str] | None = None
@@ -189,7 +198,10 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         "is_assertion": (course.verification is not None and course.verification.is_assertion) or None,
     }
     for name, ids in (("input_ids", course.input_ids), ("output_ids", course.output_ids)):
-        facts[name] = None if ids is None else contents.hashes(one.encode(errors="replace") for one in ids)
+        facts[name] = None if ids is None else contents.hashes_of_texts(ids)
+    if course.deployment.endpoints:
+        facts["accepted_ids"] = contents.hashes_of_texts(course.accepted_ids)
+        facts["unsure_ids"] = contents.hashes_of_texts(course.unsure_ids)
     if course.baseline is not None:
         facts["baseline"] = {
             topic: [contents.hashes(record) for record in records] for topic, records in course.baseline.items()

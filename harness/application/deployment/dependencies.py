@@ -63,7 +63,7 @@ def read_dependencies(
     """
     if not isinstance(given, Mapping) or len(given) > MOST_DEPENDENCIES:
         raise InputError(f"dependencies: give up to {MOST_DEPENDENCIES} names, each with its address")
-    taken = {*PLACEHOLDERS, "port", *(f"{name}_{part}" for name in given for part in ("host", "port"))}
+    taken = {*PLACEHOLDERS, *(f"{name}_{part}" for name in given for part in ("host", "port"))}
     found = []
     for name, table in given.items():
         if not re.fullmatch(r"[a-z][a-z0-9_]{0,39}", name):

@@ -7,7 +7,7 @@ from typing import NamedTuple, Self
 
 from fencepost.harness.application.deployment.addresses import Address
 from fencepost.harness.application.deployment.dependencies import Dependency
-from fencepost.harness.application.deployment.feeds import Feed
+from fencepost.harness.application.deployment.feeds import Endpoint, Feed
 from fencepost.harness.application.deployment.scenarios import Aim
 from fencepost.harness.application.deployment.security import Users
 from fencepost.harness.application.deployment.topic_schemas import TopicSchema
@@ -149,13 +149,19 @@ class Deployment:
     @property
     def fed(self) -> list[str]:
         """The topics of the feeds."""
-        return list(dict.fromkeys(feed.topic for feed in self.feeds))
+        return list(dict.fromkeys(feed.topic for feed in self.feeds if feed.endpoint is None))
+
+    @property
+    def endpoints(self) -> list[Endpoint]:
+        """Those of the feeds that send HTTP requests."""
+        return [feed.endpoint for feed in self.feeds if feed.endpoint is not None]
 
     @property
     def secrets(self) -> list[str]:
         """The texts of its environments and addresses that must not be shown or stored."""
         found = [secret for service in self.services for secret in service.command.environment.secrets]
         found += [secret for dependency in self.dependencies for secret in dependency.address.secrets]
+        found += [secret for endpoint in self.endpoints for secret in endpoint.secrets]
         if self.schema_registry is not None:
             found += self.schema_registry.secrets
         return found
@@ -199,6 +205,7 @@ class Deployment:
         commands: list[object] = [self.setup, self.expected.verify, self.expected.input_ids, self.expected.output_ids]
         for service in self.services:
             commands += [service.command.words, service.ready, service.after_ready, *service.command.controls]
+        commands += [feed.command for feed in self.feeds if feed.command is not None]
         for dependency in self.dependencies:
             commands += [dependency.command, dependency.ready]
         return [one.text if isinstance(one, ShellCommand) else one for one in commands]

@@ -1,60 +1,88 @@
-"""The input that Fencepost writes while an application runs: its rate, and the templates of its records."""
+"""The input that Fencepost writes while an application runs: its rate, its templates and its samples."""
 
-import hashlib
 import math
 import re
-import uuid
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
+from fencepost.harness.application.deployment.addresses import Address
+from fencepost.harness.application.deployment.samples import Sample
+from fencepost.harness.application.deployment.templates import Template
+from fencepost.harness.payloads.coding import Encoder
+from fencepost.harness.payloads.ids import IdPlace
+from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.targets import is_topic
 
 MOST_PER_SECOND = 10_000
-#: `$${` stands for `${`. Every other dollar sign is text.
-_PLACEHOLDER = re.compile(r"\$\$\{|\$\{\s*(?:(id|uuid|time_ms)|id\s*%\s*([1-9][0-9]{0,8}))\s*\}|(\$\{[^}\n]*\}?)")
-
-
-@dataclass(frozen=True, slots=True)
-class Template:
-    """The text of a key, a value or a header. Raises InputError if it has an unknown placeholder."""
-
-    text: str
-
-    def __post_init__(self) -> None:
-        for found in _PLACEHOLDER.finditer(self.text):
-            if found[3]:
-                known = "${id}, ${id % N}, ${uuid} or ${time_ms}"
-                raise InputError(f"{found[3]!r:.40} is no placeholder; use {known}, or $${{ for a literal ${{")
-
-    def filled(self, record_id: int, time_ms: int) -> str:
-        """Return the text for one record. Its UUID follows from its id, so it is the same in every run."""
-
-        def value_of(found: re.Match[str]) -> str:
-            if found[2]:
-                return str(record_id % int(found[2]))
-            if found[1] == "uuid":
-                return str(uuid.UUID(bytes=hashlib.sha256(b"%d" % record_id).digest()[:16], version=4))
-            return str({"id": record_id, "time_ms": time_ms}.get(found[1], "${"))
-
-        return _PLACEHOLDER.sub(value_of, self.text)
-
-
+WHOLE_SAMPLE = Template("${.}")
 _ID, _JSON_WITH_ID = Template("${id}"), Template('{"id": ${id}}')
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Endpoint:
+    """Where a feed sends HTTP requests.
+
+    address: its port is 0 if each instance has its own.
+    id: that of the input which a request stands for; or the field of the response that has it.
+    service: the one that answers, if that is known.
+    secrets: the texts of its URL and headers that must not be shown or stored.
+    """
+
+    address: Address
+    method: str
+    has_body: bool
+    id: Template | str
+    service: str | None
+    timeout_us: int
+    headers: tuple[tuple[str, Template], ...] = field(repr=False)
+    secrets: tuple[str, ...] = field(repr=False)
+
+    @property
+    def target(self) -> Template:
+        """The path and the query."""
+        return Template(self.address.after)
 
 
 @dataclass(frozen=True, slots=True)
 class Feed:
-    """The records for one topic."""
+    """The records for one topic, or the requests for one endpoint.
+
+    topic: with an endpoint, only a name.
+    key: None for that of the sample, or else the id.
+    value: also the body of a request.
+    command: prints the samples before each run.
+    takes_records: a sample with a key and a value stands for a whole record.
+    repeats: after the last sample it begins again.
+    id_place: where a sample then gets a new id. A run sets it.
+    encoders: for "key" and "value", if they have a schema. A run sets them.
+    """
 
     topic: str
     per_second: float = 10.0
-    key: Template = _ID
+    key: Template | None = None
     value: Template = _JSON_WITH_ID
     headers: tuple[tuple[str, Template], ...] = (("id", _ID),)
+    endpoint: Endpoint | None = None
+    samples: tuple[Sample, ...] = ()
+    command: ShellCommand | None = None
+    takes_records: bool = False
+    repeats: bool = True
+    id_place: IdPlace | None = None
+    encoders: Mapping[str, Encoder] = field(default_factory=dict)
+
+    @property
+    def templates(self) -> list[Template]:
+        """All that it fills."""
+        found: list[object] = [self.key, self.value, *dict(self.headers).values()]
+        if self.endpoint is not None:
+            found += [self.endpoint.target, self.endpoint.id, *dict(self.endpoint.headers).values()]
+        return [one for one in found if isinstance(one, Template)]
 
     def due(self, elapsed_us: int) -> int:
         """Return how many records are written within this time. The first is written at once."""
-        return math.ceil(self.per_second * elapsed_us / 1_000_000)
+        number = math.ceil(self.per_second * elapsed_us / 1_000_000)
+        return number if self.repeats else min(number, len(self.samples))
 
 
 def rate_in(text: str) -> float | None:

@@ -23,6 +23,7 @@ _OTHER_WORDS = {
     **dict.fromkeys(("healthcheck", "readiness"), ("ready",)),
     **dict.fromkeys(("on-ready", "post-start"), ("after-ready",)),
     **dict.fromkeys(("url", "dsn"), ("address",)),
+    **dict.fromkeys(("samples", "path"), ("file",)),
     "replicas": ("instances",),
     "unpause": ("resume",),
     "template": ("value",),

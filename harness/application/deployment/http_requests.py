@@ -8,6 +8,7 @@ from typing import NamedTuple
 from urllib.parse import quote, unquote_to_bytes
 
 from fencepost.harness.application.deployment.addresses import Address, read_address
+from fencepost.harness.runtime.clock import Clock
 from fencepost.histories.errors import InputError
 
 MOST_RESPONSE_BYTES = 8 << 20
@@ -37,9 +38,22 @@ def read_url(text: str) -> Address:
     raise InputError("it must be a URL with a fixed host, such as http://localhost:8080; percent-encode a password")
 
 
+def whole_body(response: http.client.HTTPResponse) -> bytes:
+    """Read the body inside the block of `response_to`. Raises NoResponseError if it is cut off or too large."""
+    body = response.read(MOST_RESPONSE_BYTES)
+    if response.length:
+        raise NoResponseError("no whole response")
+    return body
+
+
 @contextlib.contextmanager
-def response_to(address: Address, request: Request, timeout_s: float) -> Iterator[http.client.HTTPResponse]:
-    """Yield the response. A login in the address is sent as basic authentication. Raises NoResponseError."""
+def response_to(
+    address: Address, request: Request, timeout_s: float, clock: Clock | None = None
+) -> Iterator[http.client.HTTPResponse]:
+    """Yield the response. A login in the address is sent as basic authentication. Raises NoResponseError.
+
+    clock: that of the timeout; by default the real one.
+    """
     headers = {name: value.encode(errors="replace") for name, value in request.headers.items()}
     if address.login:
         headers["Authorization"] = b"Basic " + base64.b64encode(unquote_to_bytes(address.login))
@@ -47,9 +61,15 @@ def response_to(address: Address, request: Request, timeout_s: float) -> Iterato
     connect = http.client.HTTPSConnection if address.scheme == "https" else http.client.HTTPConnection
     try:
         with contextlib.closing(connect(address.host, address.port, timeout=timeout_s)) as connection:
-            connection.request(request.method, target, request.body, headers)
-            with connection.getresponse() as response:
-                yield response
+            connection.connect()
+            connection.sock.settimeout(None)
+            with (clock or Clock()).limiting(connection.sock, timeout_s):
+                connection.request(request.method, target, request.body, headers)
+                with connection.getresponse() as response:
+                    yield response
+                    # A service may give up its work if the client leaves early.
+                    with contextlib.suppress(OSError, http.client.HTTPException):
+                        response.read(MOST_RESPONSE_BYTES)
     except TimeoutError:
         raise NoResponseError(f"no response within {timeout_s:g} s") from None
     except (OSError, http.client.HTTPException) as error:

@@ -14,6 +14,7 @@ from fencepost.harness.runtime.shell import ShellCommand
 #: The default of terminationGracePeriodSeconds in Kubernetes.
 GRACE_US = 30_000_000
 RUN_DIR = "FENCEPOST_RUN_DIR"
+PORT = "FENCEPOST_PORT"
 SCHEMA_REGISTRY = "FENCEPOST_SCHEMA_REGISTRY_URL"
 #: The rest of such a variable's name, in lower case, is a placeholder too.
 DEPENDENCY = "FENCEPOST_DEPENDENCY_"
@@ -23,6 +24,7 @@ PLACEHOLDERS = {
     "instance": "FENCEPOST_INSTANCE",
     "service": "FENCEPOST_SERVICE",
     "run_dir": RUN_DIR,
+    "port": PORT,
     "schema_registry": SCHEMA_REGISTRY,
 }
 #: With this trap, a shell that gets SIGTERM waits for its program, which can then end cleanly.

@@ -8,10 +8,10 @@ from typing import Any
 from fencepost.harness.application.deployment.addresses import Address, url_text
 from fencepost.harness.application.deployment.file_values import inside
 from fencepost.harness.application.deployment.http_requests import (
-    MOST_RESPONSE_BYTES,
     NoResponseError,
     Request,
     response_to,
+    whole_body,
 )
 from fencepost.harness.application.deployment.topic_schemas import MOST_NESTED, TopicSchema
 from fencepost.harness.application.processes.command import SCHEMA_REGISTRY
@@ -98,7 +98,7 @@ class Registry:
             with response_to(address, request, _TIMEOUT_S) as response:
                 if response.status != HTTPStatus.OK:
                     raise PayloadError(f"the registry at {address} answered status {response.status} for {what}")
-                return json.loads(response.read(MOST_RESPONSE_BYTES))
+                return json.loads(whole_body(response))
         except NoResponseError as error:
             self._outage = f"the registry at {address} cannot be reached ({error})"
             raise PayloadError(self._outage) from None

@@ -11,7 +11,7 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from fencepost.harness.application.cluster.feeder import ID_STEP, fed_record
+from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.topic_access import Writer, read_client_records, topics_of
 from fencepost.harness.application.cluster.watch import WATCH_S

@@ -1,12 +1,14 @@
 """One run of an application in either kind of time: its setup, its processes and its input."""
 
 from collections.abc import Sequence
-from contextlib import closing
+from contextlib import ExitStack, closing
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.cluster.fed_input import prepared
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.scripted_services import ScriptedServices
 from fencepost.harness.application.cluster.services import RunningServices, create_fed_topics
+from fencepost.harness.application.dependencies.own_server import free_port
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -33,12 +35,23 @@ def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
 
 
 def set_up(cluster: LiveCluster, output: int | None, watch: ProgressListener) -> bool:
-    """Run the setup, if there is one, and create the topics of the feeds. Return whether that has succeeded."""
+    """Run the setup, if there is one, and prepare the feeds. Return whether that has succeeded. Raises InputError."""
     if cluster.server.is_real_time:  # a cluster in virtual time begins with what the setup has left
         run_setup(cluster, output, watch)
+    if not cluster.course.failures:
+        _prepare_feeds(cluster)
     create_fed_topics(cluster.server, cluster.course)
     cluster.end_setup()
     return not cluster.course.failures
+
+
+def _prepare_feeds(cluster: LiveCluster) -> None:
+    course, deployment = cluster.course, cluster.course.deployment
+    course.feeds = [prepared(feed, deployment, cluster.registry, cluster.variables) for feed in deployment.feeds]
+    served = {endpoint.service for endpoint in deployment.endpoints if not endpoint.address.port}
+    with ExitStack() as held:
+        numbers = [number for number, service in enumerate(deployment.instances) if service.name in served]
+        course.ports = {number: held.enter_context(free_port()) for number in numbers}
 
 
 def run_setup(cluster: LiveCluster, output: int | None, watch: ProgressListener) -> None:

@@ -45,7 +45,7 @@ CLUSTER = (
         "--pipeline pipelines",
         Text("INPUT:OUTPUT"),
         "Check that each record of INPUT has exactly one in OUTPUT with the same id. A side may have several topics, "
-        "with commas. It is empty for --input-ids or --output-ids.",
+        "with commas. It is empty for --input-ids, --output-ids or an HTTP feed.",
         multiple=True,
     ),
     Option(

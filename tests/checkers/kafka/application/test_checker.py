@@ -317,3 +317,21 @@ def test_an_application_that_has_failed_is_not_told_to_run_longer() -> None:
     gaps = " ".join(map(str, pipeline().join().produce("a").commit(1).check(has_failed=True).gaps))
     assert "--restarts would start it again" in gaps
     assert "--until-caught-up" not in gaps
+
+
+@pytest.mark.parametrize(
+    ("sent", "unsure", "verdict"),
+    [
+        ("ab", ["c"], "valid"),
+        ("abc", ["c"], "valid"),
+        ("abcc", ["c"], "invalid"),
+        ("ac", ["c"], "invalid"),
+        ("abx", ["c"], "unknown"),
+        ("abx", [None], "valid"),
+        ("abxy", [None], "unknown"),
+        ("xy", [None, None], "unknown"),
+    ],
+)
+def test_a_failed_request_may_have_one_output(sent: str, unsure: list[str | None], verdict: str) -> None:
+    result = Run().produce(sent).check(pipelines=[["", "out"]], accepted_ids=list("ab"), unsure_ids=unsure)
+    assert result.verdict == verdict

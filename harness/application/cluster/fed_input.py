@@ -1,0 +1,138 @@
+"""Makes the records and the requests of feeds."""
+
+import os
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import NamedTuple
+
+from fencepost.harness.application.cluster.topic_access import new_record
+from fencepost.harness.application.deployment import samples
+from fencepost.harness.application.deployment.addresses import url_text
+from fencepost.harness.application.deployment.description import Deployment, Expectations
+from fencepost.harness.application.deployment.feeds import WHOLE_SAMPLE, Feed
+from fencepost.harness.application.deployment.file_values import inside
+from fencepost.harness.application.deployment.http_requests import Request
+from fencepost.harness.application.deployment.samples import Sample
+from fencepost.harness.application.deployment.templates import Template
+from fencepost.harness.application.processes.command import placeholders_in
+from fencepost.harness.application.processes.output_tail import last_lines
+from fencepost.harness.application.registry.client import Registry
+from fencepost.harness.payloads.ids import IdPlace, read_place
+from fencepost.harness.payloads.schemas import Format, PayloadError
+from fencepost.harness.wire.codec.batches import ClientRecord
+from fencepost.histories.errors import InputError
+
+#: The ids of each feed begin at a multiple of this, so that they differ from those of a setup and of other feeds.
+ID_STEP = 100_000_000
+#: So many samples are tried before the run. A later one that does not fit ends the feed.
+_TRIED_SAMPLES = 1_000
+
+
+class FedRequest(NamedTuple):
+    """A request of a feed.
+
+    id: that of the input; None if only the response has it.
+    """
+
+    request: Request
+    id: str | None
+
+
+def prepared(feed: Feed, deployment: Deployment, registry: Registry, variables: Mapping[str, str]) -> Feed:
+    """Return the feed with its samples and its encoders. Raises InputError if they do not fit together.
+
+    variables: those for its command.
+    """
+    with inside(f"feed.{feed.topic}"):
+        if feed.command is not None:
+            feed = replace(feed, samples=_printed(feed, variables, deployment.timeout_us / 1_000_000))
+        schemas = [one for one in deployment.schemas if one.topic == feed.topic and feed.endpoint is None]
+        encoders = {one.part: registry.encoder(one) for one in schemas}
+        feed = replace(feed, encoders=encoders, id_place=_id_place(feed, deployment.expected))
+        for number in range(min(_TRIED_SAMPLES, len(feed.samples) or 1)):
+            try:
+                (fed_record if feed.endpoint is None else fed_request)(feed, ID_STEP + number, 0)
+            except PayloadError as error:
+                raise InputError(f"record {number + 1}: {error}; correct the sample or the template") from None
+    return feed
+
+
+def fed_record(feed: Feed, record_id: int, time_ms: int) -> ClientRecord:
+    """Return the record of a feed with this id. Raises PayloadError."""
+    sample = _sample(feed, record_id, time_ms)
+
+    def filled(template: Template) -> str:
+        return template.filled(record_id, time_ms, sample.text)
+
+    def encoded(part: str, data: str | bytes | None) -> str | bytes | None:
+        return feed.encoders[part].encode(data) if part in feed.encoders and isinstance(data, str) else data
+
+    key = filled(feed.key) if feed.key else sample.key if sample.has_key else str(record_id)
+    value = sample.value if feed.value == WHOLE_SAMPLE else filled(feed.value)
+    headers = [(name, filled(template)) for name, template in feed.headers if name not in dict(sample.headers)]
+    try:
+        return new_record(encoded("key", key), encoded("value", value), [*headers, *sample.headers])
+    except UnicodeEncodeError:
+        raise PayloadError("it has half of a surrogate pair") from None
+
+
+def fed_request(feed: Feed, record_id: int, time_ms: int) -> FedRequest:
+    """Return the request of a feed with this id. Raises PayloadError."""
+    endpoint, sample = feed.endpoint, _sample(feed, record_id, time_ms).text
+    assert endpoint is not None
+    headers = {name.title(): template.filled(record_id, time_ms, sample) for name, template in endpoint.headers}
+    for name in [name for name, value in headers.items() if not value.isprintable()]:
+        raise PayloadError(f"the header {name} would have a control character")
+    body = None
+    if endpoint.has_body:
+        is_form = headers.setdefault("Content-Type", "application/json").startswith("application/x-www-form-urlencoded")
+        escape = url_text if is_form and feed.value != WHOLE_SAMPLE else str
+        body = feed.value.filled(record_id, time_ms, sample, escape).encode(errors="replace")
+    own_id = endpoint.id.filled(record_id, time_ms, sample) if isinstance(endpoint.id, Template) else None
+    target = endpoint.target.filled(record_id, time_ms, sample, url_text)
+    return FedRequest(Request(endpoint.method, target, headers, body), own_id)
+
+
+def _sample(feed: Feed, record_id: int, time_ms: int) -> Sample:
+    if not feed.samples:
+        return Sample(None)
+    repetition, index = divmod(record_id % ID_STEP, len(feed.samples))
+    sample = feed.samples[index].filled(record_id, time_ms)
+    return sample.renewed(feed.id_place, record_id) if repetition and feed.id_place else sample
+
+
+def _id_place(feed: Feed, expected: Expectations) -> IdPlace | None:
+    """Return where the samples have the id by which a pipeline follows them, if one does."""
+    if feed.endpoint is not None:
+        template = feed.endpoint.id if isinstance(feed.endpoint.id, Template) else None
+    elif expected.needs_baseline or not any(feed.topic in one.inputs for one in expected.pipelines):
+        return None
+    else:
+        place = read_place(expected.topic_keys.get(feed.topic, expected.key))
+        if place.part == "value":
+            return place
+        template = feed.key if place.part == "key" else dict(feed.headers).get(place.name)
+        if template is None or not template.fields:
+            return place if place.format is None or place.name == "." else None
+    return IdPlace("value", Format.JSON, template.fields[-1]) if template and template.fields else None
+
+
+def _printed(feed: Feed, variables: Mapping[str, str], limit_s: float) -> tuple[Sample, ...]:
+    assert feed.command is not None
+    finished = feed.command.run(
+        placeholders_in(variables),
+        limit_s,
+        environment={**os.environ, **variables},
+        keep_bytes=samples.MOST_BYTES,
+        ends_when_full=True,
+    )
+    if finished.is_truncated or finished.code != 0:
+        too_much = f"printed more than {samples.MOST_BYTES >> 20} MiB"
+        why = too_much if finished.is_truncated else finished.no_result or f"exited with code {finished.code}"
+        said = "".join(f" (its last line: {line.strip()})" for line in last_lines(finished.stderr)[-1:])
+        raise InputError(f"the command {why}{said}; it must print the records, and end")
+    with inside("the output of its command"):
+        if "\N{REPLACEMENT CHARACTER}" in finished.stdout:
+            raise InputError('it is not text in UTF-8; print bytes as lines such as {"value_base64": "AAEC"}')
+        text = finished.stdout.removeprefix("\ufeff").replace("\r\n", "\n")
+        return samples.read_samples(text, "", feed.takes_records)

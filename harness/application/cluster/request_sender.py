@@ -1,0 +1,150 @@
+"""Sends the requests of HTTP feeds. Each is sent once, and one that succeeds is an input of the application."""
+
+import threading
+from collections import Counter
+from collections.abc import Callable, Collection
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import replace
+from typing import NamedTuple
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.notes import Note, NoteKind
+from fencepost.harness.application.cluster.fed_input import FedRequest, fed_request
+from fencepost.harness.application.dependencies.own_server import is_listening
+from fencepost.harness.application.deployment.addresses import Address
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.feeds import Endpoint, Feed
+from fencepost.harness.application.deployment.http_requests import NoResponseError, response_to, whole_body
+from fencepost.harness.payloads.coding import from_json
+from fencepost.harness.payloads.ids import as_text, field_of
+from fencepost.harness.payloads.schemas import PayloadError
+from fencepost.harness.runtime.clock import Clock
+from fencepost.histories.plurals import count
+
+#: So many requests are under way at once.
+MOST_OPEN = 32
+#: An address is failing if so many of its last requests have failed, over at least this time.
+_FAILURES, _FAILING_S = 3, 2
+
+
+class _Outcome(NamedTuple):
+    """What became of a request.
+
+    sent_s: on the run's clock.
+    failure: None if it has succeeded.
+    """
+
+    sent_s: float
+    failure: str | None
+
+
+class RequestSender:
+    """Sends in other threads, and tells the course of each result. Close it.
+
+    running: returns the instances that have a process which is not paused.
+    """
+
+    def __init__(self, course: Course, clock: Clock, running: Callable[[], Collection[int]]) -> None:
+        self._course, self._clock, self._running = course, clock, running
+        self._endpoints = {feed.topic: feed.endpoint for feed in course.feeds if feed.endpoint is not None}
+        self._pool = ThreadPoolExecutor(MOST_OPEN, "fencepost feed")
+        self._lock = threading.Lock()
+        self._open: list[Future[None]] = []
+        self._outcomes: dict[tuple[str, Address], list[_Outcome]] = {}
+        self._listening: set[Address] = set()
+        #: By feed, why the response to a success had no id.
+        self._without_id: dict[str, str] = {}
+
+    def closed_address(self) -> Address | None:
+        """Return an address of a running instance that has not accepted a connection yet, if there is one."""
+        for address in [one for endpoint in self._endpoints.values() for one in self._addresses(endpoint)]:
+            if address not in self._listening and not is_listening(address):
+                return address
+            self._listening.add(address)
+        return None
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether all requests have ended."""
+        return all(one.done() for one in self._open)
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether a running instance has failed all its requests for a while."""
+        return any(map(self._last_failures, self._endpoints))
+
+    def send(self, feed: Feed, record_id: int, time_ms: int) -> None:
+        """Begin a request. The instances take turns. Raises PayloadError."""
+        request, due_s = fed_request(feed, record_id, time_ms), self._now_s()
+        self._open = [one for one in self._open if not one.done() or one.exception()]
+        self._open.append(self._pool.submit(self._perform, feed, request, record_id, due_s))
+
+    def close(self) -> None:
+        """Wait for the requests that are under way, and note in the course what the failures mean."""
+        self._pool.shutdown(cancel_futures=True)
+        for one in self._open:
+            if not one.cancelled():
+                one.result()
+        for name in self._endpoints:
+            self._conclude(name)
+
+    def _now_s(self) -> float:
+        return self._clock.monotonic_ns() / 1e9
+
+    def _addresses(self, endpoint: Endpoint) -> list[Address]:
+        """Like a load balancer, it leaves out the instances that are down, unless all are."""
+        if endpoint.address.port:
+            return [endpoint.address]
+        numbers, running = self._course.deployment.numbers_of(endpoint.service or ""), self._running()
+        chosen = [number for number in numbers if number in running] or numbers
+        return [replace(endpoint.address, port=self._course.ports[number]) for number in chosen]
+
+    def _perform(self, feed: Feed, fed: FedRequest, turn: int, due_s: float) -> None:
+        endpoint, sent_s = self._endpoints[feed.topic], self._now_s()
+        timeout_s, addresses = endpoint.timeout_us / 1_000_000, self._addresses(endpoint)
+        if feed.repeats and sent_s > due_s + timeout_s:  # the service is too slow for the rate
+            return
+        address, own_id, failure = addresses[turn % len(addresses)], fed.id, None
+        try:
+            with response_to(address, fed.request, timeout_s, self._clock) as response:
+                if not 200 <= response.status < 300:
+                    failure = f"status {response.status}"
+                elif isinstance(endpoint.id, str):
+                    own_id = as_text(field_of(from_json(whole_body(response)), endpoint.id))
+        except NoResponseError as error:
+            failure = str(error)
+        except PayloadError as error:
+            self._without_id[feed.topic] = str(error)
+        with self._lock:
+            self._outcomes.setdefault((feed.topic, address), []).append(_Outcome(sent_s, failure))
+            if failure is None and own_id is not None:
+                self._course.accepted_ids.append(own_id)
+            else:
+                self._course.unsure_ids.append(own_id)
+
+    def _last_failures(self, name: str) -> list[_Outcome]:
+        """Return the requests since the last success of an address that is failing, or none."""
+        for address in self._addresses(self._endpoints[name]):
+            with self._lock:
+                outcomes = list(self._outcomes.get((name, address), ()))
+            success_s = max((one.sent_s for one in outcomes if one.failure is None), default=0)
+            failed = sorted(one for one in outcomes if one.sent_s > success_s)
+            if len(failed) >= _FAILURES and failed[-1].sent_s - failed[0].sent_s >= _FAILING_S:
+                return failed
+        return []
+
+    def _conclude(self, name: str) -> None:
+        course, feed = self._course, f"feed.{name}"
+        outcomes = [one for (own, _), listed in self._outcomes.items() if own == name for one in listed]
+        failures = Counter(one.failure for one in outcomes if one.failure is not None)
+        reasons = ", ".join(why for why, _ in failures.most_common(3)) or "none was sent"
+        if name in self._without_id:
+            course.note_failures([f"{feed}: a response had no id: {self._without_id[name]}; check id"])
+        elif failures.total() == len(outcomes):
+            course.note_failures([f"{feed}: no request succeeded ({reasons}); check url and body"])
+        elif last := self._last_failures(name):
+            what = f"the last {count(len(last), 'request')} to an instance failed ({last[-1].failure})"
+            course.gaps.append(Gap(GapKind.UNFINISHED, f"{feed}: {what}, so it was not seen to recover"))
+        elif failures:
+            what = f"{failures.total():,} of {count(len(outcomes), 'request')} failed ({reasons})"
+            course.notes.append(Note.of(NoteKind.FAILED_REQUESTS, name, f"{feed}: {what}, and need no output"))

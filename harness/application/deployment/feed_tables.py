@@ -1,0 +1,144 @@
+"""Reads `[feed.NAME]` of `fencepost.toml`. All functions raise InputError."""
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.application.deployment import file_values as values
+from fencepost.harness.application.deployment import samples
+from fencepost.harness.application.deployment.addresses import VARIABLE, Address, expanded_url, variable
+from fencepost.harness.application.deployment.dependencies import FREE_PORT
+from fencepost.harness.application.deployment.feeds import (
+    MOST_PER_SECOND,
+    WHOLE_SAMPLE,
+    Endpoint,
+    Feed,
+    rate_in,
+    read_feed,
+)
+from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
+from fencepost.harness.application.deployment.http_requests import read_url
+from fencepost.harness.application.deployment.templates import Template
+from fencepost.harness.application.processes.output_tail import secrets_of
+from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.histories.durations import read_duration
+from fencepost.histories.errors import InputError
+
+_METHODS = ("POST", "PUT", "PATCH", "DELETE", "GET")
+_IN_RESPONSE = "response:"
+
+
+def _rate(value: object) -> float:
+    if (rate := rate_in(str(value))) is None:
+        raise InputError(f"it must be the records per second, above 0 and at most {MOST_PER_SECOND:,}")
+    return rate
+
+
+def _template(value: object) -> Template:
+    return Template(values.text(value))
+
+
+def _method(value: object) -> str:
+    if (method := values.text(value).upper()) not in _METHODS:
+        raise InputError(f"it must be one of {', '.join(_METHODS)}")
+    return method
+
+
+def _url(value: object) -> Address:
+    text = expanded_url(values.word(value))
+    address = read_url(text.replace(f":{FREE_PORT}", ":1", 1))
+    Template(address.after)
+    return replace(address, port=0) if f":{FREE_PORT}" in text else address
+
+
+_OF_RECORDS: dict[str, Convert] = {"key": _template, "value": _template}
+_OF_REQUESTS: dict[str, Convert] = {
+    "url": _url,
+    "method": _method,
+    "body": _template,
+    "id": _template,
+    "service": values.word,
+    "request-timeout": values.time,
+}
+FEED_KEYS: dict[str, Convert] = {
+    "rate": _rate,
+    "headers": values.pairs,
+    "file": values.word,
+    "command": values.shell_line,
+    "repeat": values.flag,
+    **_OF_RECORDS,
+    **_OF_REQUESTS,
+}
+
+
+def read_feeds(given: object, folder: Path, outer: Collection[str]) -> tuple[Feed, ...]:
+    """Read the tables, or texts as for `--feed`.
+
+    outer: the keys that belong at the top of the file.
+    """
+    if not isinstance(given, dict):
+        with inside("feed"):
+            return tuple(map(read_feed, values.words(given)))
+    feeds = []
+    for name, table in values.topic_tables("feed", given, FEED_KEYS):
+        with inside(f"feed.{name}"):
+            _check_combination(keys := read_keys(table, FEED_KEYS, outer))
+            feeds.append(_feed(name, keys, folder))
+    return tuple(feeds)
+
+
+def _check_combination(keys: Mapping[str, Any]) -> None:
+    for key in keys:
+        if key in _OF_RECORDS and "url" in keys:
+            raise InputError(f"{key}: with url it sends requests, which have a body and an id; use those keys")
+        if key in _OF_REQUESTS and "url" not in keys:
+            raise InputError(f"{key}: it is for HTTP requests; add url, or remove it")
+    if "file" in keys and "command" in keys:
+        raise InputError("the samples come from file or from command; remove one")
+
+
+def _feed(name: str, keys: Mapping[str, Any], folder: Path) -> Feed:
+    feed, has_samples = (
+        Feed(name, key=keys.get("key"), repeats=keys.get("repeat", True)),
+        keys.keys() & {"file", "command"},
+    )
+    value = keys.get("value") or keys.get("body") or (WHOLE_SAMPLE if has_samples else feed.value)
+    feed = replace(feed, per_second=keys.get("rate", feed.per_second), value=value)
+    with inside("headers"):
+        if "url" in keys:
+            feed = replace(feed, endpoint=_endpoint(keys))
+        elif "headers" in keys:
+            feed = replace(feed, headers=tuple((name, Template(text)) for name, text in keys["headers"].items()))
+    if not has_samples:
+        if "repeat" in keys or any(one.fields for one in feed.templates):
+            raise InputError("repeat and ${.FIELD} need samples; add file or command")
+        return feed
+    feed = replace(feed, takes_records=keys.keys().isdisjoint({"value", "url"}))
+    if "command" in keys:
+        return replace(feed, command=ShellCommand("command", keys["command"], str(folder)))
+    with inside(keys["file"]):
+        text = values.read_text(path := folder / keys["file"], samples.MOST_BYTES)
+        return replace(feed, samples=samples.read_samples(text, path.suffix.lower(), feed.takes_records))
+
+
+def _endpoint(keys: Mapping[str, Any]) -> Endpoint:
+    headers, secrets = [], keys["url"].secrets
+    for name, text in keys.get("headers", {}).items():
+        if not re.fullmatch(r"[\w.-]+", name, re.ASCII):
+            raise InputError("the name of a header has only letters, digits, '.', '_' and '-'")
+        secrets += map(variable, VARIABLE.findall(text))
+        secrets += [] if name.lower() in ("content-type", "accept") else secrets_of(name, text)
+        headers.append((name, Template(VARIABLE.sub(lambda found: variable(found[1]).replace("${", "$${"), text))))
+    method, own_id = keys.get("method", "POST"), keys.get("id", Template("${id}"))
+    return Endpoint(
+        address=keys["url"],
+        method=method,
+        has_body="body" in keys or method not in ("GET", "DELETE"),
+        id=own_id.text.removeprefix(_IN_RESPONSE) if own_id.text.startswith(_IN_RESPONSE) else own_id,
+        service=keys.get("service"),
+        timeout_us=read_duration(keys.get("request-timeout", "10s")),
+        headers=tuple(headers),
+        secrets=tuple(secrets),
+    )

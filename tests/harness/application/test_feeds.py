@@ -1,0 +1,218 @@
+"""Feeds from the user's own records, and feeds of HTTP requests."""
+
+import json
+import shlex
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import closing
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+from command_line import in_process
+from line_store import serving
+
+from fencepost.harness.application.cluster import request_sender
+from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record, fed_request, prepared
+from fencepost.harness.application.cluster.feeder import least_us
+from fencepost.harness.application.deployment import samples
+from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.config_file import read_config
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.registry.client import Registry
+from fencepost.harness.application.results import load
+from fencepost.harness.runtime.clock import Clock
+from fencepost.histories.errors import InputError
+
+ORDERS = [{"id": "A-1", "customer": "Zoë"}, {"id": "A-2", "customer": 'a/b?c="d"&e'}]
+LINES = "".join(f"{json.dumps(one, ensure_ascii=False)}\n" for one in ORDERS)
+TO_TOPIC = 'pipeline = "orders:out"\nkey = "json:id"\n[feed.orders]\n'
+TO_SERVICE = 'pipeline = ":out"\n[feed.api]\n'
+URL = 'url = "http://127.0.0.1:{port}/orders"\n'
+
+
+@pytest.fixture(autouse=True)
+def _in_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("a.jsonl").write_text(LINES, encoding="utf-8")
+    Path("a.avsc").write_text('{"type": "record", "name": "A", "fields": [{"name": "id", "type": "string"}]}')
+
+
+def course_of(content: str) -> Course:
+    Path("fencepost.toml").write_text(content)
+    file = read_config(Path("fencepost.toml"))
+    deployment = describe(file.arguments(), file)
+    registry = Registry(None, deployment.schemas, listens=False)
+    return Course(deployment, feeds=[prepared(one, deployment, registry, {}) for one in deployment.feeds])
+
+
+def records_of(content: str, number: int) -> list[tuple[bytes | None, bytes | None]]:
+    [feed] = course_of(content).feeds
+    return [(one.key, one.value) for one in (fed_record(feed, ID_STEP + n, 5) for n in range(number))]
+
+
+@pytest.mark.parametrize(
+    ("source", "content"),
+    [
+        ('file = "s.jsonl"', f"\n{LINES}\n".replace("\n", "\r\n").encode("utf-8-sig")),
+        ('file = "s.json"', json.dumps(ORDERS, indent=2).encode("utf-16")),
+        ('file = "s"', "\n".join(json.dumps(one, indent=2) for one in ORDERS).encode()),
+        ('file = "s.CSV"', 'id;customer\nA-1;Zoë\nA-2;"a/b?c=""d""&e"\n;\n'.encode()),
+        ('command = "cat s"', LINES.encode()),
+    ],
+)
+def test_samples_repeat_with_their_keys_and_new_ids(source: str, content: bytes) -> None:
+    Path(source.split()[-1].strip('"')).write_bytes(content)
+    records = records_of(f'{TO_TOPIC}{source}\nkey = "${{.customer}}"', 3)
+    assert [json.loads(value) for _, value in records] == [*ORDERS, {"id": "A-100000002", "customer": "Zoë"}]
+    assert [key.decode() for key, _ in records] == ["Zoë", ORDERS[1]["customer"], "Zoë"]
+
+
+@pytest.mark.parametrize(
+    ("top", "line", "second"),
+    [
+        ("", '{"key": "k1", "payload": "v", "offset": 3}', (b"k100000001", b"v")),
+        ('expect = "final"', '{"key": "k1", "value": {"a": 1}}', (b"k1", b'{"a": 1}')),
+        ('key = "header:id"', '{"key": null, "value": null}', (None, None)),
+        ('key = "json:id"', '{"key": "7", "value": {"id": 7}}', (b"100000001", b'{"id": 100000001}')),
+        ("", '{"value_base64": "AP8="}', (b"100000001", b"\0\xff")),
+        ("", '{"n":${id % 2},"s":"${HOME}"}', (b"100000001", b'{"n":1,"s":"${HOME}"}')),
+        ("", "plain text", (b"100000001", b"plain text")),
+    ],
+)
+def test_the_second_round_of_a_sample(top: str, line: str, second: tuple[bytes | None, bytes | None]) -> None:
+    Path("s").write_text(line)
+    assert records_of(f'{top}\npipeline = "orders:out"\n[feed.orders]\nfile = "s"', 2)[1] == second
+
+
+def test_a_feed_that_does_not_repeat_lasts_as_long_as_its_samples() -> None:
+    [feed] = course_of(TO_TOPIC + 'file = "a.jsonl"\nrepeat = false\nrate = 0.05').feeds
+    assert (least_us([feed]), feed.due(least_us([feed])), feed.due(10**12)) == (40_000_000, 2, 2)
+
+
+def test_a_schema_encodes_the_feed() -> None:
+    content = TO_TOPIC + '[schema.orders]\nvalue = "a.avsc"\n'
+    assert records_of(content + "framed = false", 1)[0][1] == records_of(content, 1)[0][1][5:] == b"\x12100000000"
+
+
+@pytest.mark.parametrize(
+    ("content", "words"),
+    [
+        (TO_TOPIC + 'file = "none"', "feed.orders: none: it cannot be read"),
+        (TO_TOPIC + 'command = "cat a.jsonl; printf {"', "line 3: it is not valid JSON"),
+        (TO_TOPIC + 'command = "true"', "it has no record"),
+        (TO_TOPIC + 'command = "cat a.jsonl; exit 3"', "exited with code 3"),
+        (TO_TOPIC + 'command = "while :; do echo 1; done"', "printed more than"),
+        (TO_TOPIC + 'key = "${.customer}"', "need samples"),
+        (TO_TOPIC + 'file = "a.jsonl"\nkey = "${.name}"', "record 1: it has no field name"),
+        (TO_TOPIC + 'file = "a.jsonl"\n[schema.orders]\nvalue = "a.avsc"', "record 1: it does not fit.*customer"),
+        (TO_TOPIC + 'body = "a"', "add url"),
+        (TO_TOPIC + URL, "one pipeline without input topics"),
+        (TO_SERVICE + 'url = "http://${.host}/"', "a fixed host"),
+        (TO_SERVICE + URL + 'headers.a = "b\\nc: d"', "the header A would have a control character"),
+    ],
+)
+def test_a_wrong_feed_is_refused(monkeypatch: pytest.MonkeyPatch, content: str, words: str) -> None:
+    monkeypatch.setattr(samples, "MOST_BYTES", 1000)
+    with pytest.raises(InputError, match=words):
+        course_of(content)
+
+
+def test_values_in_a_request_stay_text_and_secrets_stay_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("WORD", "se/sa&me${id}")
+    url = 'url = "http://me:${WORD}@127.0.0.1:{port}/${.customer}?token=${WORD}"\nheaders.x-word = "${WORD}"\n'
+    course = course_of(TO_SERVICE + url + """file = "a.jsonl"\nid = "${.id}"\nbody = '["${.customer}"]'""")
+    request, own_id = fed_request(course.feeds[0], ID_STEP + 3, 0)
+    assert request.target == "/a%2Fb%3Fc%3D%22d%22%26e?token=se%2Fsa%26me%24%7Bid%7D"
+    assert (json.loads(request.body), own_id) == ([ORDERS[1]["customer"]], "A-100000003")
+    assert request.headers["X-Word"] == "se/sa&me${id}" in course.deployment.secrets
+    assert [form for form in ("se/sa", "se%2Fsa") if form in repr(course.deployment)] == []
+
+
+class _Status(BaseHTTPRequestHandler):
+    """Answers with the status that its path names; with 0, not at all."""
+
+    def do_GET(self) -> None:
+        if status := int(self.path[1:]):
+            self.send_response_only(status)
+            self.send_header("Location", "/200")
+            self.end_headers()
+            self.wfile.write(b'{"id": "own"}')
+
+
+@pytest.fixture
+def port() -> Iterator[int]:
+    with serving(ThreadingHTTPServer(("127.0.0.1", 0), _Status)) as server:
+        yield server.server_address[1]
+
+
+@pytest.mark.parametrize(
+    ("statuses", "own_id", "accepted", "unsure", "gap"),
+    [
+        ("500 302 0 201", "${.}", ["201"], ["500", "302", "0"], None),
+        ("500 200", "response:id", ["own"], [None], None),
+        ("200", "response:other", [], [None], "a response had no id"),
+        ("404", "${.}", [], ["404"], "no request succeeded (status 404)"),
+        ("200 500 501 502", "${.}", ["200"], ["500", "501", "502"], "the last 3 requests to an instance failed"),
+    ],
+)
+def test_only_a_success_is_input(
+    monkeypatch: pytest.MonkeyPatch,
+    port: int,
+    statuses: str,
+    own_id: str,
+    accepted: list,
+    unsure: list,
+    gap: str | None,
+) -> None:
+    monkeypatch.setattr(request_sender, "MOST_OPEN", 1)
+    monkeypatch.setattr(request_sender, "_FAILING_S", 0)
+    Path("s").write_text(statuses.replace(" ", "\n"))
+    course = course_of(
+        f'{TO_SERVICE}url = "http://127.0.0.1:{port}/${{.}}"\nmethod = "get"\nfile = "s"\nid = "{own_id}"'
+    )
+    with closing(request_sender.RequestSender(course, Clock(), lambda: [0])) as sender:
+        for number in range(len(statuses.split())):
+            sender.send(course.feeds[0], ID_STEP + number, 0)
+        while not sender.is_idle:
+            threading.Event().wait(0.01)
+    assert (course.accepted_ids, course.unsure_ids) == (accepted, unsure)
+    assert [gap in one.message for one in course.gaps] == ([True] if gap else [])
+
+
+#: It drops the order 100000002, and answers that with the status of its second argument.
+API = """
+import json, os, sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from confluent_kafka import Producer
+
+producer = Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "enable.idempotence": True})
+
+class Api(BaseHTTPRequestHandler):
+    def do_POST(self):
+        own = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["id"]
+        if own != 100000002:
+            producer.produce("out", key=str(own))
+            producer.flush()
+        self.send_response(int(sys.argv[2]) if own == 100000002 else 200)
+        self.end_headers()
+
+HTTPServer(("127.0.0.1", int(sys.argv[1])), Api).serve_forever()
+"""
+
+
+@pytest.mark.parametrize(("status", "verdict"), [(202, "invalid"), pytest.param(503, "valid", marks=pytest.mark.soak)])
+def test_a_service_owes_an_output_for_each_success(
+    monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], status: int, verdict: str
+) -> None:
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
+    Path("api.py").write_text(API)
+    top = 'brokers = 1\ncontrollers = 1\ntopic = "out"\nduration = "500ms"\nrecover-within = "8s"\ninstances = 2\n'
+    command = f'command = "{shlex.quote(sys.executable)} api.py {{port}} {status}"\n'
+    Path("fencepost.toml").write_text(top + command + TO_SERVICE + URL.replace("orders", "orders?sig=sesame-42"))
+    _, out, err = in_process(monkeypatch, capfd)("exec", "--json", "--skip-waits")
+    data = json.loads(out)
+    assert data["verdict"] == verdict, data["gaps"]
+    assert [one["keys"] for one in data["violations"]] == ([["100000002"]] if verdict == "invalid" else [])
+    assert ("sig=***" in out, "sesame" in out + err) == (True, False)
