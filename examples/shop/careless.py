@@ -1,0 +1,43 @@
+"""Like shipping.py, but it only logs a write that has failed. So it commits orders that have no shipment."""
+
+import os
+from contextlib import suppress
+
+import psycopg
+from confluent_kafka import Consumer, KafkaException
+from confluent_kafka.schema_registry import SchemaRegistryClient
+from confluent_kafka.schema_registry.avro import AvroDeserializer
+from confluent_kafka.serialization import MessageField, SerializationContext
+
+SHIP_ONCE = "INSERT INTO shipments VALUES (%(order_id)s, %(customer)s, %(item)s) ON CONFLICT DO NOTHING"
+
+deserialize = AvroDeserializer(SchemaRegistryClient({"url": os.environ["FENCEPOST_SCHEMA_REGISTRY_URL"]}))
+consumer = Consumer(
+    {
+        "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
+        "log_level": 0,
+        "group.id": "shipping",
+        "auto.offset.reset": "earliest",
+        "enable.auto.offset.store": False,
+        "auto.commit.interval.ms": 500,
+        "session.timeout.ms": 6000,
+        "heartbeat.interval.ms": 500,
+        "reconnect.backoff.max.ms": 500,
+    }
+)
+
+
+def ship(order: dict) -> None:
+    try:
+        with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as database:
+            database.execute(SHIP_ONCE, order)
+    except psycopg.OperationalError:
+        print("the database has failed")
+
+
+consumer.subscribe(["orders"])
+while True:
+    if (record := consumer.poll(1)) is not None and not record.error():
+        ship(deserialize(record.value(), SerializationContext("orders", MessageField.VALUE)))
+        with suppress(KafkaException):  # after a rebalance, the new owner reads the order again
+            consumer.store_offsets(record)  # the next commit includes it

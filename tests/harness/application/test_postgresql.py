@@ -1,0 +1,76 @@
+"""The faults of a dependency against a real PostgreSQL, and the example that uses one."""
+
+import glob
+import json
+import os
+import shutil
+import sys
+import tomllib
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+from command_line import in_process
+from locations import ROOT
+
+from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.results import load
+
+pytestmark = pytest.mark.skipif(
+    not (shutil.which("initdb") or glob.glob("/usr/lib/postgresql/*/bin/initdb")), reason="it needs PostgreSQL"
+)
+Exec = Callable[..., dict[str, Any]]
+
+
+@pytest.fixture(autouse=True)
+def _in_the_example(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
+    monkeypatch.chdir(shutil.copytree(ROOT / "examples" / "shop", tmp_path / "shop"))
+
+
+@pytest.fixture
+def executed(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Exec:
+    return lambda *options: json.loads(in_process(monkeypatch, capfd)("exec", "--json", *options)[1])
+
+
+def test_only_a_commit_that_reaches_the_database_takes_effect() -> None:
+    dependencies = tomllib.loads(Path("fencepost.toml").read_text())["dependency"]
+    with (
+        LiveCluster(brokers=1, controllers=1, dependencies=dependencies) as cluster,
+        psycopg.connect(cluster.variables["DATABASE_URL"], autocommit=True) as direct,
+    ):
+
+        def insert_under(fault: str) -> None:
+            with psycopg.connect(cluster.address_of("db")) as database:  # BEGIN, INSERT and COMMIT
+                cluster.inject(f"{fault} times=1")
+                database.execute("INSERT INTO faults VALUES (%s)", [fault])
+
+        direct.execute("CREATE TABLE faults (fault text)")
+        insert_under("slow-calls delay=10ms")
+        for fault in ("refuse-calls call=3", "lose-answers call=2", "lose-answers call=3"):
+            with pytest.raises(psycopg.OperationalError):
+                insert_under(fault)
+        assert sorted(direct.execute("TABLE faults")) == [("lose-answers call=3",), ("slow-calls delay=10ms",)]
+
+
+def test_a_commit_after_a_failed_write_is_invalid(executed: Exec) -> None:
+    [violation] = executed("--config", "careless.toml", "--duration", "1s", "--skip-waits")["violations"]
+    assert violation["rule"] == "NoSkippedInput"
+    assert "a call of instance 0 (shipping) to db failed" in violation["message"]
+
+
+@pytest.mark.soak
+def test_the_careful_services_pass(executed: Exec) -> None:
+    assert executed()["verdict"] == "valid"
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("constraint", "verdict"), [(" PRIMARY KEY", "valid"), ("", "invalid")])
+def test_a_retry_after_a_lost_answer_must_be_idempotent(executed: Exec, constraint: str, verdict: str) -> None:
+    Path("tables.sql").write_text(Path("tables.sql").read_text().replace(" PRIMARY KEY", constraint))
+    data = executed("--config", "careless.toml", "--schedule", "lost-answer", "--", "python", "shipping.py")
+    assert data["verdict"] == verdict
+    assert all("was lost" in one["message"] for one in data["violations"])
