@@ -44,6 +44,10 @@ def _field(name: str, default: object) -> property:
     return property(read, write)
 
 
+#: The target of a run in which a user's program has used real brokers through Fencepost.
+RELAYED_KAFKA = "relayed-kafka"
+
+
 class Header(_TypedObject):
     """What checkers know about a run besides its events. Times are microseconds."""
 
@@ -132,7 +136,7 @@ class Header(_TypedObject):
     client: Mapping[str, Any] | None = None
 
     # Real servers.
-    #: `kafka` or `zookeeper`; None for a simulation.
+    #: `kafka`, `zookeeper` or `RELAYED_KAFKA`; None for a simulation.
     target: str | None = None
     release: str = ""
     #: The release to which the run was to upgrade the cluster.
@@ -154,7 +158,7 @@ class Header(_TypedObject):
 
     @property
     def is_real_kafka(self) -> bool:
-        """Whether the history comes from real brokers."""
+        """Whether the history comes from real brokers, with Fencepost's own clients."""
         return self.target == "kafka"
 
     @property

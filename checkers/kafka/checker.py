@@ -28,6 +28,7 @@ class Target(Enum):
 
     SIMULATION = "simulation"
     REAL_KAFKA = "real Kafka"
+    RELAYED_KAFKA = "a program on real Kafka"
     REAL_ZOOKEEPER = "real ZooKeeper"
 
 

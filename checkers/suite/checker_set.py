@@ -17,7 +17,7 @@ from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
 from fencepost.histories.event import FAULT, Event
-from fencepost.histories.header import Header
+from fencepost.histories.header import RELAYED_KAFKA, Header
 from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, OPERATIONS
 
 _OPERATIONS = frozenset({*OPERATIONS, *ENSEMBLE_OPERATIONS, *APPLICATION_OPERATIONS})
@@ -277,6 +277,8 @@ def run_checkers(
 def _target(header: Header) -> Target:
     if header.mode == ENSEMBLE:
         return Target.REAL_ZOOKEEPER
+    if header.target == RELAYED_KAFKA:
+        return Target.RELAYED_KAFKA
     return Target.REAL_KAFKA if header.is_real_kafka else Target.SIMULATION
 
 

@@ -8,7 +8,7 @@ from fencepost.checkers.core.rule import ENSEMBLE, ZK
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.run.requested_faults import claims_about_faults
-from fencepost.histories.header import Header
+from fencepost.histories.header import RELAYED_KAFKA, Header
 
 #: The simulation observes every node, so it claims these in each run.
 _OF_EVERY_SIMULATION = (
@@ -50,6 +50,8 @@ def _claims_of(header: Header) -> list[ClaimId]:
 def _of_cluster(header: Header) -> list[ClaimKind]:
     if header.mode == ENSEMBLE:
         return [ClaimKind.CONSISTENCY, ClaimKind.RECOVERY]
+    if header.target == RELAYED_KAFKA:
+        return []
     if header.is_real_kafka:
         kinds = [ClaimKind.COMMITTED_OFFSETS, ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.RECOVERY]
         # From outside, only a quorum shows two leaders of one epoch. ZooKeeper has one /controller by construction.

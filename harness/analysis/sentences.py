@@ -78,6 +78,7 @@ _SENTENCES = {
     "broker-registered": "{who} is registered with broker epoch {broker_epoch}",
     "broker-state": "{who} is {state}",
     "stale-request": "{who} received {request} with stale epochs ({epochs})",
+    "app-cluster-unhealthy": "the real cluster was not healthy: {why}",
     "upgrade-phase": "the upgrade entered its phase {phase}",
     "upgrade-restart": "{who} was shut down to start with Kafka {release}",
     "broker-polled": "{who} answered a request for metadata",

@@ -17,7 +17,7 @@ _PURPOSES = {
     "Many runs": "runs seeds first until-failure jobs dask branches guide resume resume-campaign keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers nodes combined first-broker-id profile kafka-version "
-    "kafka-home upgrade-to zookeeper-version zookeeper-home",
+    "real-kafka kafka-home upgrade-to zookeeper-version zookeeper-home",
     "The cluster's settings": "cluster-file server-properties env-file broker-property topic-config "
     "zookeeper-properties",
     "Clients and their settings": "clients workload rate transaction-version producer-properties producer-property "

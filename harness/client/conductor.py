@@ -24,7 +24,6 @@ from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import FAULT
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import DriverExit, DriverNonsense, Injected
-from fencepost.model.broker.partition import Partition
 from fencepost.model.kernel.randomness import Stream
 
 #: The drivers work for so long without a fault, in all. Generated faults wait for their steps in this time.
@@ -68,7 +67,7 @@ class Conductor:
         self._healed_us: list[int] = []
         self._serving: list[tuple[int, bool]] = []
         # What the partitions allow now, before any fault.
-        can_fail_over = all(len(one.replicas) > one.effective_min_isr() for one in self._leaders().values())
+        can_fail_over = all(len(one.assigned) > one.min_isr for one in execution.view.replicas().values())
         self._facts = replace(facts, serving=self._serving, can_fail_over=can_fail_over)
         header = execution.header.updated(
             Header(application=running_facts(execution, course, self._healed_us), client=asdict(self._facts))
@@ -213,24 +212,10 @@ class Conductor:
 
     # --- the cluster --------------------------------------------------------------------------------------------------
 
-    def _leaders(self) -> dict[str, Partition]:
-        """Return the replica with the newest leader epoch among the leaders of each partition, internal ones too."""
-        leaders: dict[str, Partition] = {}
-        for broker in self._execution.cluster.running_brokers().values():
-            for name, replica in broker.replica_manager.partitions.items():
-                if replica.role == "leader" and (
-                    name not in leaders or replica.leader_epoch > leaders[name].leader_epoch
-                ):
-                    leaders[name] = replica
-        return leaders
-
     def _has_replicas(self, spare: int) -> bool:
         """Return whether every partition has a leader, and an ISR of running brokers with so many to spare."""
-        brokers, leaders = self._execution.cluster.running_brokers(), self._leaders()
-        names = {name for broker in brokers.values() for name in broker.replica_manager.partitions}
-        return (
-            bool(names)
-            and names == leaders.keys()
-            and all(brokers.keys() >= set(one.isr) for one in leaders.values())
-            and all(len(one.isr) >= one.effective_min_isr() + spare for one in leaders.values())
+        brokers, partitions = set(self._execution.view.running_brokers()), self._execution.view.replicas().values()
+        return bool(partitions) and all(
+            one.leader is not None and brokers >= set(one.isr) and len(one.isr) >= one.min_isr + spare
+            for one in partitions
         )

@@ -101,7 +101,7 @@ class Execution:
         self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
         self.refusals = Counter[str]()
-        self.cluster = make_cluster(spec, config, self.recorder, self.refusals if counts_refusals else None)
+        self.cluster = self._new_cluster(spec, config, self.refusals if counts_refusals else None)
         self.cluster.simulation.shared(Placement).pinned = spec.assignments
         for client in self.cluster.clients:
             client.producer_config = config.producer
@@ -120,6 +120,9 @@ class Execution:
         if any(operation.get("quiet") == "load" for operation in self.spec.workload or ()):
             self._stale_us = self.phases.heal_us
             self.cluster.schedule(services_us(self.phases), self._end_load)
+
+    def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None) -> SimulatedCluster:
+        return make_cluster(spec, config, self.recorder, refusals)
 
     def run_until(self, time_us: int) -> None:
         """Advance the run to `time_us`, or to its end if that is earlier."""

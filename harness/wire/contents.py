@@ -12,12 +12,12 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.payloads.ids import WHOLE_KEY, IdPlace, read_place
 from fencepost.harness.payloads.schemas import KnownSchemas, PayloadError
+from fencepost.harness.wire.cluster_view import ClusterView
 from fencepost.harness.wire.codec.batches import ClientRecord, InvalidRecordsError, read_bodies, read_records
 from fencepost.harness.wire.codec.compression import DecompressionError, TooLargeError
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppProduce
-from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.protocol.records import RecordBatch
 
 #: The errors of a batch that a client has encoded wrongly.
@@ -85,14 +85,14 @@ class ContentSpec:
 
 
 def observe_contents(
-    spec: ContentSpec, schemas: KnownSchemas, cluster: SimulatedCluster, batches: Mapping[str, bytes], max_bytes: int
+    spec: ContentSpec, schemas: KnownSchemas, view: ClusterView, batches: Mapping[str, bytes], max_bytes: int
 ) -> None:
     """Record `app-records` for each batch that was sent and is readable, and `app-log` for each partition."""
-    recorder = cluster.recorder
+    cluster, recorder = view.cluster, view.cluster.recorder
     sent = {event.batch: event.key for event in recorder.events if isinstance(event, AppProduce)}
     for partition, value in batch_contents(spec, schemas, sent, batches, max_bytes):
         recorder.observe(cluster.now_us, "app-records", None, partition, value, None, None)
-    for node, partition, value in current_logs(cluster, dict.fromkeys(sent.values())):
+    for node, partition, value in current_logs(view, dict.fromkeys(sent.values())):
         recorder.observe(cluster.now_us, "app-log", node, partition, value, None, None)
 
 
@@ -108,16 +108,11 @@ def batch_contents(
             yield partition, {"batch": name, **_contents(spec, schemas, batches[name], topic_of(partition), max_bytes)}
 
 
-def observe_deletions(cluster: SimulatedCluster, event: Event) -> None:
+def observe_deletions(view: ClusterView, event: Event) -> None:
     """A subscriber of the recorder: record `app-log` for a topic when a client asks to delete it."""
     if event.f == "delete-topic" and event.type == INVOKE:
-        partitions = {
-            name
-            for broker in cluster.running_brokers().values()
-            for name in broker.replica_manager.partitions
-            if topic_of(name) == event.key
-        }
-        for node, partition, value in current_logs(cluster, sorted(partitions), is_final=False):
+        cluster, partitions = view.cluster, [name for name in view.replicas() if topic_of(name) == event.key]
+        for node, partition, value in current_logs(view, sorted(partitions), is_final=False):
             cluster.recorder.observe(cluster.now_us, "app-log", node, partition, value, None, None)
 
 
@@ -137,32 +132,22 @@ def _contents(spec: ContentSpec, schemas: KnownSchemas, batch: bytes, topic: str
     return value
 
 
-def newest_leader(cluster: SimulatedCluster, partition: str) -> int | None:
-    """Return the broker that leads a partition in the highest epoch, or None."""
-    brokers, leaders = cluster.running_brokers(), cluster.leaders_of(partition)
-    return max(leaders, key=lambda node: brokers[node].replica_manager.partitions[partition].leader_epoch, default=None)
-
-
 def current_logs(
-    cluster: SimulatedCluster, partitions: Iterable[str], is_final: bool = True
+    view: ClusterView, partitions: Iterable[str], is_final: bool = True
 ) -> Iterator[tuple[int, str, dict[str, Any]]]:
     """Yield the newest leader, the partition and the value of its `app-log`, for each that has a leader.
 
     is_final: the followers have caught up. Otherwise the records above the high watermark count too.
     """
-    brokers = cluster.running_brokers()
     for partition in partitions:
-        if (node := newest_leader(cluster, partition)) is not None:
-            leader = brokers[node].replica_manager.partitions[partition]
-            end_offset = leader.high_watermark if is_final else leader.log.end_offset
-            kept = [batch for batch in leader.log.batches() if batch.end_offset <= end_offset]
+        if (log := view.log(partition, is_final)) is not None:
             value = {
-                "start_offset": leader.log.start_offset,
-                "end_offset": end_offset,
-                "is_compacted": _is_compacted(kept, leader.log.start_offset),
-                "batches": _with_states(kept),
+                "start_offset": log.start_offset,
+                "end_offset": log.end_offset,
+                "is_compacted": _is_compacted(log.batches, log.start_offset),
+                "batches": _with_states(log.batches),
             }
-            yield node, partition, value
+            yield log.leader, partition, value
 
 
 def _is_compacted(batches: Iterable[RecordBatch], offset: int) -> bool:

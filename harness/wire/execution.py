@@ -12,7 +12,6 @@ from typing import Any, Self
 
 from fencepost.harness.payloads.schemas import KnownSchemas
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
@@ -22,8 +21,9 @@ from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.listener import listen
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.cluster_view import ClusterView
 from fencepost.harness.wire.codec.batches import ClientRecord, read_records
-from fencepost.harness.wire.contents import newest_leader, observe_contents, observe_deletions
+from fencepost.harness.wire.contents import observe_contents, observe_deletions
 from fencepost.harness.wire.dependency_calls import DependencyCalls
 from fencepost.harness.wire.gateway import ApplicationHost, Gateway
 from fencepost.harness.wire.recording import INPUT_BYTES, Input, Kind, Recording
@@ -49,7 +49,13 @@ class WireExecution(Execution):
     hosts: the node of each application instance.
     ready_us: the virtual time at which the cluster was ready.
     inputs: all inputs so far, and in a replay those to come.
+    view: the cluster's topics, leaders and logs.
     """
+
+    #: The brokers are the model's, so the run can be replayed and looked into.
+    is_simulated = True
+    #: Why real brokers did not serve, although no fault explains that.
+    why_unavailable: str | None = None
 
     def __init__(self, spec: WireSpec) -> None:
         self.wire_spec = spec
@@ -63,7 +69,7 @@ class WireExecution(Execution):
         self._input_bytes = 0
         self._is_healed = False
         super().__init__(replace(run, duration_us=_OPEN_END_US, workload=[], faults=[], draws_cluster=False))
-        start_services(self.cluster, spec, self.hosts[0])
+        self._start_services()
         self.ready_us = self.cluster.now_us
         self.phases = replace(self.phases, faults_us=self.ready_us)
         self._add_faults(self._checked(run.faults or ()))
@@ -78,9 +84,16 @@ class WireExecution(Execution):
                 execution._end_faults_at(one.time_us)
         return execution
 
+    def _start_services(self) -> None:
+        start_services(self.cluster, self.wire_spec, self.hosts[0])
+
+    def _new_view(self) -> ClusterView:
+        return ClusterView(self.cluster)
+
     def _load_clients(self) -> None:
         """Replace the simulated clients with the hosts of the applications, and give the brokers their listeners."""
         cluster = self.cluster
+        self.view = self._new_view()
         self._operations = Operations(cluster.simulation, self.context, len(cluster.clients))
         max_idle_us = 1000 * int(self.context.properties["connections.max.idle.ms"])
         faults = cluster.protocol_faults = ProtocolFaults(cluster, max_idle_us)
@@ -107,7 +120,7 @@ class WireExecution(Execution):
         cluster.clients[:] = self.hosts
         cluster.simulation.shared(ExtraHandlers).makers.append(partial(listen, self.context, self._operations, faults))
         if self.wire_spec.contents is not None:
-            self.recorder.subscribe(partial(observe_deletions, cluster))
+            self.recorder.subscribe(partial(observe_deletions, self.view))
 
     # --- inputs -------------------------------------------------------------------------------------------------------
 
@@ -270,7 +283,7 @@ class WireExecution(Execution):
         cluster, now_us = self.cluster, self.cluster.now_us
         self._next_check_us = now_us + _RECOVERY_CHECK_US
         if now_us < self.phases.final_us:
-            if not has_recovered(cluster.describe(), self.injector.outside()):
+            if not self.view.has_recovered(self.injector.outside()):
                 return
             self.recorder.fault(now_us, "recovered", None, None)
         self.finished = True
@@ -279,7 +292,7 @@ class WireExecution(Execution):
         cluster.observe_derived_state()
         if (contents := self.wire_spec.contents) is not None:
             observe_contents(
-                contents, self.schemas, cluster, self.context.batches, self.context.limits.decompressed_bytes
+                contents, self.schemas, self.view, self.context.batches, self.context.limits.decompressed_bytes
             )
         self.recorder.fault(now_us, "quiet-end", None, cluster.describe())
 
@@ -293,14 +306,15 @@ class WireExecution(Execution):
 
     def newest_leader(self, partition: str) -> int:
         """Return the broker that leads a partition in the highest epoch. Raises LookupError if none does."""
-        if (leader := newest_leader(self.cluster, partition)) is None:
+        if (leader := self.view.newest_leader(partition)) is None:
             raise LookupError(f"{partition} has no leader")
         return leader
 
     def committed_batches(self, partition: str) -> Iterator[RecordBatch]:
         """Yield the batches below the high watermark of a partition's newest leader. Raises LookupError without one."""
-        leader = self.cluster.running_brokers()[self.newest_leader(partition)].replica_manager.partitions[partition]
-        return (batch for batch in leader.log.batches() if batch.end_offset <= leader.high_watermark)
+        if (log := self.view.log(partition)) is None:
+            raise LookupError(f"{partition} has no leader")
+        return iter(log.batches)
 
     def records_of(self, batch: str) -> list[ClientRecord]:
         """Return the records of a batch that a leader has accepted, by its name in the history."""

@@ -141,6 +141,7 @@ class LeaderSeen(KeyedObservation, f="leader-seen", section=Section.REAL_CLUSTER
     isr: Sequence[int]
     replicas: Sequence[int]
     told_by: int
+    min_isr: int | None = None
     leader_epoch: Epoch
 
 
@@ -191,6 +192,12 @@ class AppRecords(Declared, f="app-records", section=Section.APPLICATIONS, key="p
     keys: Sequence[str | None] | None = None
     values: Sequence[str | None] = ()
     undecoded: Sequence[tuple[int, str]] = ()
+
+
+class AppClusterUnhealthy(Declared, f="app-cluster-unhealthy", section=Section.APPLICATIONS):
+    """A poll of real brokers showed that they have not recovered yet. For the application, the last fault goes on."""
+
+    why: str
 
 
 class AppLog(KeyedObservation, f="app-log", section=Section.APPLICATIONS, key="partition"):

@@ -102,6 +102,11 @@ class Injector:
             {node for injection in self._active_injections() if injection.fault.remains for node in injection.nodes}
         )
 
+    @property
+    def has_passing_faults(self) -> bool:
+        """Whether a fault is active that will end by itself."""
+        return any(not injection.fault.remains for injection in self._active_injections())
+
     def _active_injections(self) -> list[Injection]:
         return [injection for injections in self._active.values() for injection in injections]
 

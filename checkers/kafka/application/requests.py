@@ -16,6 +16,9 @@ from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL
 
+#: Real brokers are polled again within this time.
+_NEXT_POLL_US = 2_000_000
+
 
 class Contents(NamedTuple):
     """The hashes that pipelines compare, one for each record of a batch.
@@ -152,8 +155,15 @@ class ApplicationReader(Reader):
                     one.held_us = max(one.held_us, event.time_us + event.delay_us)
 
     @handles()
-    def _on_leader(self, event: ev.LeaderStart) -> None:
-        self._partition(event.key).leaders.append(event)
+    def _on_unhealthy(self, event: ev.AppClusterUnhealthy) -> None:
+        if last := next(reversed(self.faults.values()), None):
+            last.held_us = max(last.held_us, event.time_us + _NEXT_POLL_US)
+
+    @handles()
+    def _on_leader(self, event: ev.LeaderStart | ev.LeaderSeen) -> None:
+        leaders = self._partition(event.key).leaders
+        if isinstance(event, ev.LeaderStart) or not leaders or leaders[-1].node != event.node:
+            leaders.append(event)
 
     @handles()
     def _on_stopped(self, event: ev.NodeStopped) -> None:

@@ -7,7 +7,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.client_library.consumer import compare_consumers
 from fencepost.checkers.kafka.client_library.facts import OUTPUT, PRODUCED, TOPICS, partitions_of
 from fencepost.checkers.kafka.client_library.producer import compare_producer
@@ -38,6 +38,7 @@ class ClientLibrary(BaseChecker):
     """Blames the library only if the driver kept to the protocol and the cluster kept its records."""
 
     name = "client-library"
+    targets = (Target.SIMULATION, Target.RELAYED_KAFKA)
     rules = tuple(GUARANTEES)
     views = (View.WHOLE,)
     consumes = Reports.CONSUMES

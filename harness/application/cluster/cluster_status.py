@@ -4,7 +4,6 @@ from typing import Any
 
 from fencepost.harness.application.cluster.topic_access import without_undecided_and_aborted
 from fencepost.harness.debugger.cluster_state import ClusterState
-from fencepost.harness.wire.contents import newest_leader
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -13,13 +12,19 @@ from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.protocol.group import partition_name
 
 
+def _state(execution: WireExecution) -> ClusterState:
+    if not execution.is_simulated:
+        raise InputError("only the simulated cluster tells this; ask real brokers with an admin client")
+    return ClusterState(execution)
+
+
 def brokers_of(execution: WireExecution) -> dict[str, Any]:
     """Return the `controller`, and the `brokers`, each with `id` and `state` (`up`, `paused` or `down`)."""
     nodes = map(execution.cluster.node, execution.cluster.brokers)
     brokers = [
         {"id": one.node_id, "state": "paused" if one.paused else "up" if one.running else "down"} for one in nodes
     ]
-    return {"controller": ClusterState(execution).controller, "brokers": brokers}
+    return {"controller": _state(execution).controller, "brokers": brokers}
 
 
 def partitions_of(execution: WireExecution) -> dict[str, Any]:
@@ -27,7 +32,7 @@ def partitions_of(execution: WireExecution) -> dict[str, Any]:
 
     They come from the committed metadata, where a killed broker leads until it is fenced.
     """
-    state = ClusterState(execution)
+    state = _state(execution)
     partitions = {
         one.name: {
             "leader": None if one.leader < 0 else one.leader,
@@ -47,12 +52,12 @@ def groups_of(execution: WireExecution) -> dict[str, Any]:
     records beyond the committed offset that a consumer with `read_committed` gets. Without a commit, it counts from the
     log's start.
     """
-    cluster, partitions = execution.cluster, ClusterState(execution).partitions
+    cluster, partitions = execution.cluster, _state(execution).partitions
     groups = {}
     for name in partitions:
         topic, index = split_partition(name)
         if topic == OFFSETS_TOPIC:
-            leader = newest_leader(cluster, name)
+            leader = execution.view.newest_leader(name)
             coordinator = None if leader is None else cluster.running_brokers()[leader].coordinator
             if coordinator is None or coordinator.list_groups().error is not None:
                 raise InputError(f"{name} has no coordinator at the moment")

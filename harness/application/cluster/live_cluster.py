@@ -435,6 +435,8 @@ class LiveCluster:
         The checking commands and the comparison with a baseline need the real end, so it is never valid with those.
         """
         self._require_running("it has no verdict so far")
+        if not self.server.execution.is_simulated:
+            raise InputError("a run on real brokers has its verdict only at the end")
         with self.server.locked() as running:
             recording, context = running.recording, running.context
             course = copy.deepcopy(replace(self.course, input_ids=None, baseline=None, must_catch_up=False))

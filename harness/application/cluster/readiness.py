@@ -18,6 +18,7 @@ from fencepost.histories.vocabulary import (
     AppProduce,
     AppRequest,
     AppWait,
+    LeaderSeen,
     LeaderStart,
 )
 
@@ -74,7 +75,7 @@ class Readiness:
         opened = [one for one in execution.inputs[self._inputs :] if one.kind == Kind.OPEN]
         self._connected.update(json.loads(one.data)[0] for one in opened)
         for event in execution.recorder.events[self._events :]:
-            if isinstance(event, LeaderStart) and topic_of(event.key) in self._topics:
+            if isinstance(event, LeaderStart | LeaderSeen) and topic_of(event.key) in self._topics:
                 self._partitions.add(event.key)
             elif isinstance(event, AppRequest) and event.type == OK and event.index >= self._first_event:
                 self._take(event)

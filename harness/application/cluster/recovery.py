@@ -4,10 +4,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
-from fencepost.histories.vocabulary import LeaderStart
+from fencepost.histories.vocabulary import LeaderSeen, LeaderStart
 
 #: What the clients sent last arrives within this time.
 DRAIN_US = 100_000
@@ -23,7 +22,7 @@ def recover_while_serving(server: ClusterServer, course: Course) -> bool:
         server.skip(_STEP_US)
         with server.locked() as execution:
             course.last_event = len(execution.recorder.events)
-            if has_recovered(execution.cluster.describe(), execution.injector.outside()):
+            if execution.view.has_recovered(execution.injector.outside()):
                 return True
     course.gaps.append(Gap(GapKind.NOT_CHECKED, "the cluster did not recover, so no checking command was run"))
     return False
@@ -41,11 +40,13 @@ def finish(server: ClusterServer, execution: WireExecution, course: Course) -> N
 def why_unavailable(execution: WireExecution) -> str | None:
     """Return which partition cannot work without the brokers that stay down, if there is one."""
     gone = set(execution.injector.outside())
-    leaders = {event.key: event for event in execution.recorder.events if gone and isinstance(event, LeaderStart)}
+    leaders = {
+        event.key: event for event in execution.recorder.events if gone and isinstance(event, LeaderStart | LeaderSeen)
+    }
     for key, last in leaders.items():
         if last.node in gone or len(set(last.replicas) - gone) < (last.min_isr or 1):
             return f"{key} has too few replicas without the broker that stays down"
-    return None
+    return execution.why_unavailable
 
 
 def _aftermath_us(course: Course) -> int:

@@ -16,7 +16,7 @@ from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.results.missed_faults import partitions_so_far
 from fencepost.harness.wire.codec.batches import TRANSACTIONAL, BatchHeader, ClientRecord, encoded
-from fencepost.harness.wire.codec.schemas import error_codes
+from fencepost.harness.wire.codec.schemas import error_names
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.spec import Topic
 from fencepost.histories.errors import InputError
@@ -131,7 +131,7 @@ class Writer:
 
     def _count_partitions(self, topic: str) -> int:
         with self._server.locked() as execution:
-            number, brokers = _partitions(execution, topic), list(execution.cluster.running_brokers())
+            number, brokers = execution.view.topics()[topic], execution.view.running_brokers()
             is_created = execution.context.properties["auto.create.topics.enable"] == "true"
         if number:
             return number
@@ -202,7 +202,7 @@ def why_unknown(server: ClusterServer, course: Course, topic: str) -> str | None
     """Return why the topic's name looks misspelt: it has never existed, and no pipeline has it."""
     with server.locked() as execution:
         known = {topic_of(partition) for partition in partitions_so_far(execution)}
-        known.update(*(broker.image.topics for broker in execution.cluster.running_brokers().values()))
+        known.update(execution.view.topics())
     known.update(course.expected.topics)
     if topic in known:
         return None
@@ -226,10 +226,10 @@ def read_client_records(server: ClusterServer, topic: str) -> list[tuple[int, in
 
     def read() -> list[tuple[int, int, ClientRecord]]:
         with server.locked() as execution:
-            if not execution.cluster.running_brokers():
+            if not execution.view.running_brokers():
                 raise LookupError("no broker is running")
             logs = [
-                list(execution.committed_batches(f"{topic}-{index}")) for index in range(_partitions(execution, topic))
+                list(execution.committed_batches(f"{topic}-{index}")) for index in range(execution.view.topics()[topic])
             ]
         return [
             (index, offset, record)
@@ -257,13 +257,6 @@ def _records_of(execution: WireExecution, batch: RecordBatch) -> Iterator[tuple[
     for offset, one in enumerate(execution.records_of(batch.payload.name) if batch.payload else (), batch.base_offset):
         if not batch.is_thinned or offset in left:
             yield offset, one
-
-
-def _partitions(execution: WireExecution, topic: str) -> int:
-    images = [broker.image for broker in execution.cluster.running_brokers().values()]
-    return max(
-        (len(list(image.topic_partitions(image.topics[topic]))) for image in images if topic in image.topics), default=0
-    )
 
 
 def _batches(records: list[ClientRecord]) -> Iterator[list[ClientRecord]]:
@@ -294,7 +287,7 @@ def _patiently(
 
 
 def _check(topic: str, code: int) -> None:
-    error = next(name for name, known in error_codes().items() if known == code) if code else None
+    error = error_names()[code]
     if error in _FINAL_ERRORS:
         raise InputError(f"topic {topic}: the cluster refused the records with {error}")
     if error is not None:

@@ -120,7 +120,7 @@ class ProgressWatch:
         self._healed_us += [one.time_us for one in execution.inputs[self._inputs :] if one.kind == Kind.END_FAULTS]
         self._events, self._inputs = len(events), len(execution.inputs)
         written = [key for key, each in reader.partitions.items() if each.sends and not each.is_deleted]
-        logs = list(current_logs(cluster, written, is_final=False))
+        logs = list(current_logs(execution.view, written, is_final=False))
         for node, partition, value in logs:
             reader.feed(
                 Event(

@@ -19,6 +19,7 @@ from fencepost.histories.vocabulary import (
     AppRequest,
     EndedEarly,
     GroupGeneration,
+    LeaderSeen,
     LeaderStart,
 )
 from fencepost.nemesis.core.events import EXITED
@@ -98,7 +99,7 @@ def idle_service_notes(execution: WireExecution, course: Course) -> list[str]:
 
 def partitions_so_far(execution: WireExecution) -> set[str]:
     """Return the partitions that have had a leader, also those of deleted topics."""
-    return {one.key for one in execution.recorder.events if isinstance(one, LeaderStart)}
+    return {one.key for one in execution.recorder.events if isinstance(one, LeaderStart | LeaderSeen)}
 
 
 def unknown_partition(execution: WireExecution, fault: Mapping[str, Any]) -> str | None:

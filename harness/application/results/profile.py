@@ -23,6 +23,7 @@ from fencepost.histories.vocabulary import (
     AppRequest,
     DependencyAnswer,
     DependencyCall,
+    LeaderSeen,
     LeaderStart,
 )
 from fencepost.nemesis.core.events import APPLICATION
@@ -82,7 +83,7 @@ def profile_of(result: ApplicationResult) -> Profile:
     # A request with several partitions has an event for each, and reaches a point once.
     reached = {(point, one.connection, one.time_us) for one in requests for point in _points(one)}
     points = Counter(sorted(APPLICATION + point for point, _, _ in reached))
-    leaders = {event.key: event for event in events if isinstance(event, LeaderStart)}
+    leaders = {event.key: event for event in events if isinstance(event, LeaderStart | LeaderSeen)}
     used = {one.key for one in requests if isinstance(one, AppProduce | AppFetch)}
     internal = {OFFSETS_TOPIC: AppCommit | AppAssignment, TRANSACTIONS_TOPIC: AppEndTransaction}
     for topic, kinds in internal.items():

@@ -101,6 +101,7 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
     screen.listed("checked", [totals], Rank.DETAIL if has_failed else Rank.ALWAYS)
     subjects = ["; ".join(about["checked"])] if about["checked"] else []
     screen.listed("checked", subjects, Rank.DETAIL if has_failed else Rank.NOTE)
+    screen.listed("real", [f"Kafka {about['real_kafka']}"] if about.get("real_kafka") else [], Rank.FAULTS)
     restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
     screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], Rank.FAULTS)
     add_durations(screen, [about])

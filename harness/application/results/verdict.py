@@ -108,6 +108,7 @@ class ApplicationResult:
         subject: what was tested, such as the command. Only a run of the same subject and spec is replaced.
         """
         run, data = self._run, self.data
+        with_records = with_records and self._execution.is_simulated  # they serve only a replay
         identity = sha256(json.dumps([subject, run.spec.to_data()], sort_keys=True).encode()).hexdigest()[:16]
         data["application"] |= {"has_records": with_records, "identity": identity}
         kept = data
@@ -243,6 +244,7 @@ def check_application(
         "requests": execution.gateway.requests.total(),
         "requests_used": sorted(course.used_apis),
         "faults_from_us": course.faults_from_us,
+        "real_kafka": None if execution.is_simulated else execution.header.release,
         "virtual_time": course.is_virtual,
         "skip_waits": course.durations and course.durations._asdict(),
         "unsupported": course.unsupported,

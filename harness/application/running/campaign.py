@@ -89,7 +89,11 @@ class ApplicationSubject:
         faults = generate_faults(
             Stream(seed, "application faults"),
             profile,
-            application_kinds(plan.draw_from, profile.mode),
+            [
+                kind
+                for kind in application_kinds(plan.draw_from, profile.mode)
+                if not plan.time.why_not([{"kind": kind}])
+            ],
             plan.hits_instances and bool(keeps_position),
             plan.longest_timeout_us,
         )

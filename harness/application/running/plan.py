@@ -5,7 +5,7 @@ import json
 import os
 import re
 import tempfile
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, ClassVar, NamedTuple
@@ -77,6 +77,10 @@ class Time:
     def repeat(self, plan: "Plan", run: Run, run_directory: str | None) -> tuple[ApplicationResult, str | None]:
         """Perform a stored run again. If runs are exact and the two differ, also return where they first do."""
         return plan.run(run, NO_PROGRESS), None
+
+    def why_not(self, faults: Iterable[Mapping[str, Any]]) -> str | None:
+        """Return why its clusters cannot have one of these faults, or None."""
+        return None
 
     def shared_file(self) -> str | None:
         """Return a file that the runs so far are known to have used outside their own directories."""

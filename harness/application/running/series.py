@@ -16,6 +16,7 @@ from fencepost.harness.application.deployment.scenarios import (
     SCENARIOS,
     TRANSACTIONS,
     Aim,
+    Layout,
     Occurrence,
     Schedule,
 )
@@ -131,6 +132,8 @@ def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, Appli
 def why_not_applicable(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = True) -> str | None:
     """Return why a scenario cannot apply to an application that sends these requests, or None."""
     scenario = SCENARIOS[name]
+    if why := plan.time.why_not(scenario.faults(Layout([1], [0]))):
+        return why
     if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
         return scenario.requires.not_applicable
     if scenario.hits_dependency and not plan.deployment.dependencies:

@@ -98,6 +98,11 @@ CAMPAIGN = (
     shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="5m"),
 )
 campaign_options = declared(*CAMPAIGN)
+REAL_KAFKA = (
+    Option("--real-kafka", FLAG, "Use real brokers, which each run starts on this machine. They need Linux and Java."),
+    Option("--kafka-version", Text("VERSION"), "Their release, from Maven Central.", "4.4.0; on ZooKeeper 3.9.1"),
+    Option("--kafka-home", PATH, "Their unpacked distribution or built source tree.", "KAFKA_HOME"),
+)
 #: The options that `describe` takes as they are.
 _AS_GIVEN = (
     *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
@@ -163,6 +168,7 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     multiple=True,
 )
 @Option("--accept", Text("ID"), "Set aside the runs that only this known bug of a client fails.", multiple=True)
+@declared(*REAL_KAFKA)
 @campaign_options
 def exec_command(words: tuple[str, ...], **options: Any) -> int:
     """Start a cluster, run a command against it, inject faults, and check what the command wrote.
@@ -205,6 +211,7 @@ def _init(words: Sequence[str], options: dict[str, Any]) -> int:
         ["schedule", "sweep", "cases", "runs", "time_limit", "junit"],
         "--init injects no fault and gives no verdict; leave it out",
     )
+    refuse([option.name for option in REAL_KAFKA], "--init watches the simulated cluster; leave it out")
     return write_file(plan_of(words, options, None)[0], options)
 
 
@@ -270,7 +277,13 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
     from fencepost.harness.terminal.junit import remove_junit
 
     schedules = options.get("schedules", [])
-    plan = on_its_clock(plan, options, sys.argv[1:])
+    if options["real_kafka"]:
+        from fencepost.harness.cli.commands.application_real import on_real_kafka
+
+        plan = on_real_kafka(plan, options)
+    else:
+        refuse(["kafka_version", "kafka_home"], "use it with --real-kafka")
+        plan = on_its_clock(plan, options, sys.argv[1:])
     if not plan.is_exact:
         refuse(["dask"], "use it with --virtual-time")
     if (instead := click.get_current_context().obj) is not None:  # `replay` has read a stored command line

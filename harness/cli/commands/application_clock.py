@@ -38,7 +38,7 @@ def suggesting_skips(plan: Plan, options: Mapping[str, Any]) -> Iterator[None]:
     before = os.times()
     yield
     *cpu_s, elapsed_s = (now - then for now, then in zip(os.times(), before, strict=True))
-    has_chosen = plan.is_exact or options["skip_waits"] or typed_parameters(["skip_waits"])
+    has_chosen = plan.is_exact or options["real_kafka"] or options["skip_waits"] or typed_parameters(["skip_waits"])
     has_slept = elapsed_s > _LONG_S and sum(cpu_s) < _IDLE_SHARE * elapsed_s
     if has_slept and not has_chosen and may_gain(plan.deployment):
         remark("most of this time was spent asleep; --skip-waits leaves that out")

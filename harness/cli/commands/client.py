@@ -7,7 +7,14 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.commands.application import CAMPAIGN, CLUSTER, SCENARIO_LIST, read_deployment, run_plan
+from fencepost.harness.cli.commands.application import (
+    CAMPAIGN,
+    CLUSTER,
+    REAL_KAFKA,
+    SCENARIO_LIST,
+    read_deployment,
+    run_plan,
+)
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import Option, declared
 from fencepost.harness.cli.values import TIME, IntRange, Text
@@ -54,7 +61,7 @@ _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(o
 @Option("--python", Text("PATH"), "The Python that has LIBRARY. It needs nothing else.", "Fencepost's own")
 @Option("--client-property", Text("NAME=VALUE"), "Give the library's clients this property.", multiple=True)
 @Option("--timeout", TIME, "A run is UNKNOWN if it takes longer.", default="10m")
-@declared(*_OWN, *_SHARED)
+@declared(*_OWN, *_SHARED, *REAL_KAFKA)
 def client(words: tuple[str, ...], python: str | None, client_property: tuple[str, ...], **options: Any) -> int:
     """Run a client library as an idempotent producer, a group consumer and a transactional pipeline under random
     faults. Compare what it tells its caller with the log, and demand that it goes on.
@@ -125,7 +132,7 @@ def _choose_defaults(options: dict[str, Any]) -> None:
     if options["runs"] is None and options["time_limit"] is None:
         options |= {"runs": len(options["schedules"])} if options["schedules"] else {"time_limit": _TIME_LIMIT_US}
         options["failures"] = _VIRTUAL_FAILURES if options["virtual_time"] and not options["schedules"] else None
-    most = 1 if options["port"] else _MOST_JOBS
+    most = 1 if options["port"] or options["real_kafka"] else _MOST_JOBS
     if options["port"] or not options["virtual_time"]:
         options["jobs"] = options["jobs"] or min(most, _JOBS_PER_CPU * available_cpus())
 

@@ -135,11 +135,8 @@ def _managed(options: dict[str, Any]) -> "partial[Any]":
         {name: item.value for name, item in one.items.items()} for one in (given.cluster.given, given.topics)
     )
     require_codec(own.get("compression.type"), "--server-properties")
-    class_path = _class_path(options, mode)
-    is_old = is_before(release_of(class_path), "4")
-    if mode == "zk" and not is_old:
-        raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; use 3.9 or older")
-    choice.check_brokers(not is_old)
+    class_path = class_path_for(options, mode)
+    choice.check_brokers(not is_before(release_of(class_path), "4"))
     setup = stored_setup() | ({"mode": mode} if mode == "zk" else {})  # the stored schedule names no mode
     upgrade = options["upgrade_to"] and _upgrade(options["upgrade_to"], mode, class_path)
     if upgrade and schedule is None and options["duration"] is None:
@@ -187,8 +184,6 @@ def _mode_of_release(options: dict[str, Any]) -> str | None:
     mode: str | None = options["mode"]
     if is_before(release, "2.4"):
         raise InputError(f"Kafka {release} is too old; use 2.4.0 or later")
-    if mode == "kraft" and is_before(release, "2.8"):
-        raise InputError(f"--mode kraft: Kafka {release} runs only on ZooKeeper; leave --mode out")
     return mode or ("zk" if is_before(release, "3.3") else None)
 
 
@@ -232,17 +227,25 @@ def _run_scenario(options: dict[str, Any]) -> int:
     require_librdkafka()
     from fencepost.harness.real.kafka.scenarios.target import LIMIT_US, ScenarioTarget
 
-    target = ScenarioTarget(options["scenario"], options["control"], _class_path(options, "kraft"), stored_setup())
+    target = ScenarioTarget(options["scenario"], options["control"], class_path_for(options, "kraft"), stored_setup())
     return run_and_report(target, {**options, "duration": LIMIT_US})
 
 
-def _class_path(options: dict[str, Any], mode: str) -> str:
+def class_path_for(options: dict[str, Any], mode: str) -> str:
+    """Return the class path that --kafka-version and --kafka-home choose. Raises InputError."""
+    from fencepost.harness.real.java.class_paths import is_before, release_of
     from fencepost.harness.real.java.distributions import kafka_class_path
 
     if None not in (options["kafka_version"], options["kafka_home"]):
         raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
     unpacked = options["kafka_home"] or os.environ.get("KAFKA_HOME")
-    return kafka_class_path(options["kafka_home"], options["kafka_version"] or (None if unpacked else _RELEASES[mode]))
+    version = options["kafka_version"] or (None if unpacked else _RELEASES[mode])
+    release = release_of(class_path := kafka_class_path(options["kafka_home"], version))
+    if mode == "zk" and not is_before(release, "4"):
+        raise InputError(f"--mode zk: Kafka {release} cannot run on ZooKeeper; use 3.9 or older")
+    if mode == "kraft" and is_before(release, "2.8"):
+        raise InputError(f"Kafka {release} runs only on ZooKeeper; use --mode zk")
+    return class_path
 
 
 def _clients(options: dict[str, Any], given: "Configuration") -> "tuple[dict[str, str], ClientChoice]":

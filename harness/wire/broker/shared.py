@@ -105,6 +105,11 @@ class SharedContext:
             self._topic_ids[uuid] = topic_id
         return self._uuids[topic_id]
 
+    def learn_topic(self, name: str | None, uuid: bytes | None) -> None:
+        """Note the UUID that a real broker has given a client."""
+        if name and uuid:
+            self._topic_ids[uuid] = f"{name}@{uuid.hex()}"
+
     def topic_id_of(self, uuid: bytes | None) -> str:
         """Return the model's id for a UUID that a client was given, and "" for any other."""
         return self._topic_ids.get(uuid, "")

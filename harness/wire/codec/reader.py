@@ -1,5 +1,6 @@
-"""Reads requests. Any bytes give either a message or `MalformedError`, in time and memory that their length limits.
+"""Reads requests, and the responses of real brokers.
 
+Any bytes give either a message or `MalformedError`, in time and memory that their length limits.
 Durations are milliseconds, and a UUID is 16 bytes or None. As in Kafka, unknown tagged fields and bytes after the
 message are skipped, and invalid UTF-8 is replaced.
 """
@@ -8,7 +9,7 @@ import struct
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
-from fencepost.harness.wire.codec.schemas import NUMBERS, REQUEST, STRUCT, Field, schema
+from fencepost.harness.wire.codec.schemas import NUMBERS, REQUEST, RESPONSE, STRUCT, Field, Schema, error_names, schema
 
 #: The most array elements and tagged fields in one request.
 MAX_ELEMENTS = 100_000
@@ -60,7 +61,14 @@ class Reader:
 
     def request(self, api: str, version: int) -> Message:
         """Read the rest of the header, and the request."""
-        layout = schema(api, version, REQUEST)
+        return self._message(schema(api, version, REQUEST))
+
+    def response(self, api: str, version: int) -> dict[str, Any]:
+        """Read a response with its header. Return the values that `writer` takes."""
+        self.number("int32")
+        return dict(_plain(self._message(schema(api, version, RESPONSE))))
+
+    def _message(self, layout: Schema) -> Message:
         self.is_flexible = layout.is_flexible
         if layout.has_flexible_header:
             self._tagged_fields((), {})
@@ -149,6 +157,8 @@ class Reader:
             return self.number(kind)
         if kind == STRUCT:
             return self._struct(field.fields)
+        if kind == "error_code":
+            return error_names()[self.number("int16")]
         if kind == "uuid":
             uuid = self._take(16)
             return None if uuid == NO_UUID else uuid
@@ -156,3 +166,9 @@ class Reader:
         if value is None and not is_nullable:
             raise MalformedError(f"{field.name} is null")
         return value
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, Message):
+        return {name: _plain(one) for name, one in vars(value).items()}
+    return tuple(map(_plain, value)) if isinstance(value, tuple) else value

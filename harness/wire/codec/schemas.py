@@ -121,6 +121,12 @@ def error_codes() -> dict[str | None, int]:
     return {None: 0, **{error.name.upper(): int(error) for error in _kio("errors").ErrorCode}}
 
 
+@cache
+def error_names() -> dict[int, str | None]:
+    """The inverse of `error_codes`."""
+    return {**{code: name for name, code in error_codes().items()}, 0: None}
+
+
 def _kio(module: str) -> Any:
     require_kio()
     return importlib.import_module(f"kio.schema.{module}")

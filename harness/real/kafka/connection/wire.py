@@ -19,10 +19,21 @@ def schema(api: str, version: int) -> Any:
 
 
 class Connection:
-    """One connection to a node. Its methods raise OSError when the peer closes it."""
+    """One connection to a node. Its methods raise OSError when the peer closes it.
 
-    def __init__(self, port: int, timeout_s: float = 60.0, address: str = "127.0.0.1") -> None:
-        self._socket = socket.create_connection((address, port), timeout_s)
+    unconnected: the socket to use, if the node is in another network namespace.
+    """
+
+    def __init__(
+        self, port: int, timeout_s: float = 60.0, address: str = "127.0.0.1", unconnected: socket.socket | None = None
+    ) -> None:
+        self._socket = unconnected or socket.socket()
+        self._socket.settimeout(timeout_s)
+        try:
+            self._socket.connect((address, port))
+        except OSError:
+            self._socket.close()
+            raise
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._correlation = 0
 
@@ -58,7 +69,11 @@ class Connection:
         }
         entity_writer(header)(body, header(**fields))
         entity_writer(kind)(body, request)
-        self._socket.sendall(struct.pack(">i", body.tell()) + body.getvalue())
+        self.send_raw(struct.pack(">i", body.tell()) + body.getvalue())
+
+    def send_raw(self, frame: bytes) -> None:
+        """Send an encoded request, with its length."""
+        self._socket.sendall(frame)
 
     def answer(self, kind: Any) -> Any:
         """Wait for the response to the last request, whose class is `kind`."""

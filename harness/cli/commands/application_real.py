@@ -1,0 +1,33 @@
+"""`--real-kafka`, for `exec` and `client`."""
+
+from dataclasses import replace
+from typing import Any
+
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.cli.commands.real import require_packages
+from fencepost.harness.cli.commands.real_kafka import class_path_for
+from fencepost.harness.cli.options import refuse
+from fencepost.histories.errors import InputError
+from fencepost.nemesis.kinds import KINDS
+
+#: The options that only the simulated cluster has, by their names and flags. They may come from `fencepost.toml`.
+_OF_THE_MODEL = {"bugs": "--bug", "users": "--user", "client_certs": "--client-certs", "sweep": "--sweep"}
+
+
+def on_real_kafka(plan: Plan, options: dict[str, Any]) -> Plan:
+    """Return the plan with real brokers. Raises InputError for whatever needs the model, before any server starts."""
+    refuse(["virtual_time", "skip_waits"], "real brokers keep real time; leave it or --real-kafka out")
+    for name, flag in _OF_THE_MODEL.items():
+        if options.get(name):
+            raise InputError(f"{flag}: it needs the simulated cluster; leave it or --real-kafka out")
+    require_packages("kafka-python", "kazoo")
+    from fencepost.harness.real_application.plan import OnRealKafka
+    from fencepost.harness.real_application.stand_ins import why_needs_model
+
+    named = [{"kind": kind} for kind in map(str.strip, plan.draw_from.split(",")) if kind in KINDS]
+    listed = [one for schedule in options.get("schedules", ()) for one in schedule.faults if isinstance(one, dict)]
+    if why := why_needs_model([*named, *(fault for fault in listed if "draws" not in fault)]):
+        raise InputError(f"--real-kafka: {why}; leave one of them out")
+    return replace(
+        plan, name=f"real-{plan.name}", time=OnRealKafka(class_path_for(options, plan.deployment.cluster.mode))
+    )

@@ -1,0 +1,84 @@
+"""What the run of an application must know of its cluster: topics, leaders and logs."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from fencepost.harness.simulation.recovered import has_recovered
+from fencepost.histories.partition_names import topic_of
+from fencepost.model.broker.partition import Partition
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.protocol.records import RecordBatch
+
+
+class Replicas(NamedTuple):
+    """A partition as its newest leader sees it.
+
+    leader: None if it has none. The other fields may then be empty.
+    min_isr: how many replicas a write with acks=all needs.
+    """
+
+    leader: int | None = None
+    leader_epoch: int = -1
+    assigned: Sequence[int] = ()
+    isr: Sequence[int] = ()
+    min_isr: int = 1
+
+
+@dataclass(frozen=True, slots=True)
+class LeadersLog:
+    """The batches that a leader has from `start_offset` up to the exclusive `end_offset`."""
+
+    leader: int
+    start_offset: int
+    end_offset: int
+    batches: Sequence[RecordBatch]
+
+
+class ClusterView:
+    """Looks into the simulated brokers. For real ones, a subclass asks them."""
+
+    def __init__(self, cluster: SimulatedCluster) -> None:
+        self.cluster = cluster
+
+    def running_brokers(self) -> list[int]:
+        return list(self.cluster.running_brokers())
+
+    def topics(self) -> Counter[str]:
+        """Return the number of partitions of each topic that some broker knows."""
+        return Counter(map(topic_of, self.cluster.partitions()))
+
+    def replicas(self) -> dict[str, Replicas]:
+        """Return each partition that a running broker has, Kafka's own too."""
+        found: dict[str, Replicas] = {}
+        for node, broker in self.cluster.running_brokers().items():
+            for name, own in broker.replica_manager.partitions.items():
+                known = found.setdefault(name, Replicas())
+                if own.role == "leader" and own.leader_epoch > known.leader_epoch:
+                    found[name] = Replicas(node, own.leader_epoch, own.replicas, own.isr, own.effective_min_isr())
+        return found
+
+    def newest_leader(self, partition: str) -> int | None:
+        """Return the broker that leads a partition in the highest epoch, or None."""
+        leaders = self.cluster.leaders_of(partition)
+        return max(leaders, key=lambda node: self._replica(node, partition).leader_epoch, default=None)
+
+    def log(self, partition: str, is_final: bool = True) -> LeadersLog | None:
+        """Return the log of the newest leader, or None without one.
+
+        is_final: only up to the high watermark. Otherwise the records above it count too.
+        """
+        if (node := self.newest_leader(partition)) is None:
+            return None
+        leader = self._replica(node, partition)
+        end_offset = leader.high_watermark if is_final else leader.log.end_offset
+        batches = [batch for batch in leader.log.batches() if batch.end_offset <= end_offset]
+        return LeadersLog(node, leader.log.start_offset, end_offset, batches)
+
+    def has_recovered(self, outside: list[int]) -> bool:
+        """Return whether all is well, apart from the servers that are to stay down."""
+        return has_recovered(self.cluster.describe(), outside)
+
+    def _replica(self, node: int, partition: str) -> Partition:
+        return self.cluster.running_brokers()[node].replica_manager.partitions[partition]
