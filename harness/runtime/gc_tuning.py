@@ -6,6 +6,7 @@ objects, finds nothing, and takes a seventh of the run's time.
 
 import gc
 from contextlib import AbstractContextManager
+from functools import cache
 
 #: New objects between two collections. An ordinary run allocates fewer, so one collection after it is enough. In longer
 #: runs, at most a few hundred megabytes of garbage wait for the next collection.
@@ -34,6 +35,13 @@ class _InfrequentGc:
 def infrequent_gc() -> AbstractContextManager[None]:
     """Raise the collector's threshold inside the block."""
     return _InfrequentGc(_THRESHOLD_OBJECTS)
+
+
+@cache
+def freeze_once() -> None:
+    """Keep all later collections away from the objects that are alive at the first call: mostly modules and classes."""
+    gc.collect()
+    gc.freeze()
 
 
 def gc_for_a_command() -> AbstractContextManager[None]:

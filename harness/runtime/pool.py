@@ -18,7 +18,7 @@ from multiprocessing.connection import Connection, wait
 from multiprocessing.process import BaseProcess
 from typing import Any, Protocol
 
-from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.runtime.gc_tuning import freeze_once, infrequent_gc
 from fencepost.histories.errors import FencepostError
 
 #: The pool gives up after this many worker deaths without a result between them.
@@ -196,6 +196,7 @@ def _work(connection: Connection, pickled_task: bytes) -> None:
             except FencepostError as error:
                 answer = (None, error, False)
             connection.send(answer)
+            freeze_once()  # the first task has imported what the others need
 
 
 def _end_with_parent() -> None:

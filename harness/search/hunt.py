@@ -1,6 +1,7 @@
 """Measure how many seeds of the default campaign it takes to find each known bug, and how far it shrinks.
 
-The campaign is the one that users run. It does not know which bug is on, except that it adds the settings, workload
+The campaign is the one that users run, but has branches only on request.
+It does not know which bug is on, except that it adds the settings, workload
 and opt-in kinds of fault that the bug needs. It runs until a rule that must catch the bug is broken, and then shrinks
 that failure. With several first seeds there is one search for each, and the median counts (of two, the shorter).
 """

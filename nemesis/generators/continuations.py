@@ -143,6 +143,23 @@ def _delay_message(context: Context, scene: Scene) -> list[Fault]:
     return [_hold(context, scene, message, max(0, scene.handover_us - message.time_us) + late_us)]
 
 
+def _leave_zombie(context: Context, scene: Scene) -> list[Fault]:
+    """Stall the leader in the middle of its work, which it takes up again after it was replaced."""
+    rng, trigger = context.rng, _trigger(context, scene, _moment(context, scene, scene.moments))
+    stall = fault_of(context, "pause", trigger, context.group.leader, _until_replaced_us(context))
+    if not _has_operator(context) or rng.chance(1, 3):
+        return [stall]
+    name = rng.choice(("pause", kind_with(context, (LAG,))))
+    stall = fault_of(context, name, trigger, context.group.leader, context.timeout_us // 2)
+    later = replace(context, at_us=stall.begin_us).after(stall)
+    return [stall, *hand_over_at(later, _soon(later))]
+
+
+def _has_operator(context: Context) -> bool:
+    """Return whether an operator can move the group's leadership."""
+    return "delete-controller" in context.group.requests or "elect-leader" in context.group.requests
+
+
 def _use_opt_in_kind(context: Context, scene: Scene) -> list[Fault]:
     """Inject a kind that only this run has, such as a change of the voters."""
     names = [name for name, _ in context.kinds.get(OTHER, ()) if KINDS[name].only_if_named]
@@ -165,6 +182,7 @@ _OPENINGS: tuple[tuple[Callable[[Context, Scene], list[Fault]], int], ...] = (
     (_hit, 6),
     (_hit_several, 2),
     (_delay_message, 3),
+    (_leave_zombie, 3),
     (_use_opt_in_kind, 4),
     (_request_change, 3),
 )
@@ -191,7 +209,7 @@ def _with_sequel(context: Context, faults: list[Fault], sequel: Generator) -> li
 
 def _replace_node(context: Context, trigger: Trigger | None, target: Target) -> list[Fault]:
     """Restart a node, or keep it silent until it has lost its role. Or let an operator move the group's leadership."""
-    if not {"delete-controller", "elect-leader"}.isdisjoint(context.group.requests) and context.rng.chance(1, 4):
+    if _has_operator(context) and context.rng.chance(1, 4):
         return hand_over_at(context, trigger)
     name = kind_with(context, context.rng.weighted((((CRASH,), 3), ((SILENCE,), 2))))
     duration_us = brief_us(context) if crashes(context, name) else _until_replaced_us(context)

@@ -34,7 +34,7 @@ NEEDS = {
     "": "fencepost run --duration 1s && fencepost cluster --json",
     "wire": "fencepost cluster --json",
     "real": "python -c 'import fencepost.harness.real.kafka.managed.target, fencepost.harness.real.zookeeper.target'",
-    "dask": "fencepost campaign --dask local --jobs 1 --seeds 1 --duration 2s",
+    "dask": "fencepost campaign --dask local --jobs 1 --seeds 1 --duration 2s --branches 0",
     "solver": "python -c 'from pysat.solvers import Minisat22; import fencepost.checkers.anomalies.transactions.exact'",
     "report": "fencepost compare --partitions 10 --what topic-create --jobs 1 --plot plot.svg",
 }

@@ -6,7 +6,7 @@ import sys
 import pytest
 from command_line import in_process
 
-ONE_SEED = ("--seeds", 1, "--jobs", 1, "--duration", "2s")
+ONE_SEED = ("--seeds", 1, "--jobs", 1, "--duration", "2s", "--branches", 1)
 PRODUCER = """\
 import asyncio, os, sys
 from aiokafka import AIOKafkaProducer
@@ -69,7 +69,7 @@ def test_a_valid_campaign(lines):
 
 def test_a_campaign_tells_its_failure_once_and_shrunk(lines):
     bug = ("--schedule", "zombie-controller", "--bug", "ZOMBIE-CTRL")
-    out = lines(1, 23, "campaign", *bug, "--seeds", 1, "--jobs", 1, "--budget", "0s")
+    out = lines(1, 23, "campaign", *bug, "--seeds", 1, "--branches", 0, "--jobs", 1, "--budget", "0s")
     assert (out.count("It must refuse this request"), out.count("INVALID"), out.count(" replay fencepost")) == (1, 1, 1)
     assert re.search(r"because .* shrunk .* replay fencepost replay store/\S+-shrunk debug ", out)
     assert not re.search(r"\b(\d+) (?:faults?|operations?|nodes?) to \1\b", out)

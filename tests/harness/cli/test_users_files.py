@@ -51,7 +51,7 @@ ARGUMENTS = {
     "real kafka": (),
     "real zookeeper": (),
     "run": ("--duration", "1s"),
-    "campaign": ("--seeds", "1", "--duration", "1s", "--jobs", "1"),
+    "campaign": ("--branches", "0", "--seeds", "1", "--duration", "1s", "--jobs", "1"),
     "exec": ("--", "true"),
     "cluster": (),
     "client": ("aiokafka",),

@@ -58,6 +58,7 @@ def test_a_failure_is_stored_where_the_command_runs(shared, tmp_path, monkeypatc
     fencepost = in_process(monkeypatch, capsys)
     options = (
         "campaign",
+        "--branches=0",
         "--bug",
         "VOTE-NOT-FSYNCED",
         "--duration",

@@ -25,6 +25,7 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed, store_runs
 from fencepost.harness.simulation.spec import RunSpec, check_spec
+from fencepost.histories.errors import FencepostError
 from fencepost.histories.recorder import Recorder, digest
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.shape import Shape
@@ -209,3 +210,24 @@ def test_options_that_contradict_each_other_are_refused(options, tmp_path, monke
     code, _, error = in_process(monkeypatch, capsys)("campaign", *options)
     assert code == 254
     assert f"cannot be used with {options[2]}" in error
+
+
+@pytest.mark.parametrize(
+    ("arguments", "branches"),
+    [
+        ("campaign", 16),
+        ("campaign --branches 0", 0),
+        ("campaign --schedule kip-101", 0),
+        ("soak", 0),
+        ("bugs hunt KIP-497", 0),
+        ("bugs hunt KIP-497 --guide coverage", 16),
+        ("bugs hunt KIP-497 --guide coverage --branches 5", 5),
+    ],
+)
+def test_only_campaign_branches_by_default(arguments, branches, tmp_path, monkeypatch, capsys):
+    def refuse(_, items, deadline):
+        raise FencepostError(f"asked for {next(items)[0].branches} branches")
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(Pool, "run", refuse)
+    assert f"asked for {branches} branches" in in_process(monkeypatch, capsys)(*arguments.split())[2]

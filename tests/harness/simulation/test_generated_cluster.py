@@ -118,6 +118,7 @@ def test_a_failure_of_a_campaign_names_its_release_and_generated_settings(fencep
     ):
         fencepost(
             "campaign",
+            "--branches=0",
             "--bug",
             "KAFKA-13959",
             "--first",
