@@ -9,11 +9,11 @@ FIRST, OTHER = "Start with", "Other options"
 #: The options of each purpose, in the order in which the sections are printed.
 _PURPOSES = {
     "Your program": "config init topic feed setup instances restarts grace-period until-caught-up python "
-    "client-property virtual-time skip-waits",
+    "client-property role virtual-time skip-waits",
     "Reading the history": "format field function only per-key",
     "What is checked": "pipeline key schema-registry expect input-ids output-ids verify allow recover-within strict "
     "must-survive must-stay-writable assume migration topics partitions model models level initial option engine",
-    "Faults": "schedule faults seed duration bug flaw control",
+    "Faults": "schedule sweep case faults seed duration bug flaw control",
     "Many runs": "runs seeds first until-failure jobs dask branches guide resume resume-campaign keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers nodes combined first-broker-id profile kafka-version "

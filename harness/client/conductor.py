@@ -3,6 +3,7 @@
 The faults of the seed come first. Then every role must go on twice: once without any fault, and once while a broker
 stays down. If the seed has left a broker down, that part is first. Otherwise the conductor stops one.
 If none of the seed's faults has happened, that broker then returns, so that there is a fault to recover from.
+A case of the sweep has only its own faults.
 """
 
 from collections.abc import Sequence
@@ -155,7 +156,7 @@ class Conductor:
         if period.outage is not None:
             return self._end_outage()
         has_survived = self._phase in (_Phase.SURVIVED_FAULT, _Phase.SURVIVED_STOP)
-        if has_survived or not (self._facts.can_fail_over and self._facts.has_faults):
+        if has_survived or self._facts.is_case or not (self._facts.can_fail_over and self._facts.has_faults):
             return True
         if not self._has_replicas(spare=1):
             return is_late and self._give_up("the cluster's replicas had not caught up, so no broker was stopped")

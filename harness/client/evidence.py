@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, TOPICS, ClientFacts
-from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, RECOVERS
+from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, RECOVERS, RETRIES, SURVIVES
 from fencepost.harness.analysis.causes import Step
 from fencepost.harness.analysis.past import Past
 from fencepost.harness.analysis.sentences import event_sentence
@@ -43,6 +43,7 @@ _CUT_SHORT_US = 1_000_000
 _ROUTINE = ("ApiVersions", "Heartbeat", "ConsumerGroupHeartbeat", "GetTelemetrySubscriptions", "Fetch")
 _OF_TRANSACTIONS = ("InitProducerId", "AddPartitionsToTxn", "TxnOffsetCommit", "EndTxn")
 _STALLS = {rule.name for rule in (*RECOVERS.values(), *FAILS_OVER.values())}
+_ENDS = {rule.name for rule in (*RETRIES.values(), *SURVIVES.values())}
 _ROLES = {rule.name: guarantee.role for rule, guarantee in GUARANTEES.items()}
 
 
@@ -93,6 +94,9 @@ class ViolationSteps:
         ]
         if violation["rule"] in _STALLS:
             groups = _since_last_success(own, decisive, partition)
+        elif violation["rule"] in _ENDS:
+            telling = [one for one in own if one.errors or one.api not in _ROUTINE]
+            groups = [[one] for one in telling if one.sent_us <= decisive.time_us][-_LAST:]
         else:
             groups = [[one] for one in self._with_record(own, involved, key)]
         groups = groups if len(groups) <= _FIRST + _LAST else [*groups[:_FIRST], *groups[-_LAST:]]

@@ -32,6 +32,13 @@ _BURSTS = ((1, 30), (2, 8), (3, 4), (6, 2), (20, 1))
 _SIZES = ((0, 20), (30, 50), (300, 20), (3000, 2), (20_000, 1))
 _PAUSES_MS = ((0, 3), (3, 4), (20, 3), (200, 4), (600, 4))
 _POLL_PAUSES_MS = ((20, 2), (400, 3), (700, 3), (1200, 2))
+#: The optional fields of a step, with their values. The shortest times end a call while its request is under way.
+_HABITS: dict[str, tuple[object, ...]] = {
+    "commit_with": ("position", "async"),
+    "deadline_ms": (1, 5, 100, 1000),
+    "cancel_ms": (1, 5, 100),
+}
+_CLOSE_AFTER_MS = 7000
 
 
 def jobs_of(
@@ -39,7 +46,7 @@ def jobs_of(
 ) -> list[Job]:
     """Return the job of each instance. A second member of a group causes rebalances; they also end some stalls.
 
-    is_plain: no group has one. That is for the run that tries the driver, which a bug of the library should not stop.
+    is_plain: no group has one, and no job has unusual habits. That is for the sweep and the run that tries the driver.
     """
     draw = Stream(seed, "driver jobs")
     members = {
@@ -48,12 +55,34 @@ def jobs_of(
         Role.PIPELINE: 2 if draw.chance(1, 3) and Feature.GROUP_METADATA not in unsupported else 1,
     }
     shared = {"cooperative": draw.chance(1, 2), "properties": dict(properties)}
-    return [
+    jobs = [
         _job(Stream(seed, f"{role} {member}"), role, member) | shared
         for role in Role
         if not any(feature in unsupported for feature in ROLE_NEEDS[role])
         for member in range(1 if is_plain else members[role])
     ]
+    habits = Stream(seed, "driver habits")
+    return jobs if is_plain or habits.chance(1, 2) else [_with_habits(habits, job) for job in jobs]
+
+
+def for_case(job: Job, closes: bool) -> Job:
+    """Return a plain job for a short run, whose library has all the time to retry.
+
+    closes: a consumer is closed from time to time.
+    """
+    producer = {name: value for name, value in job["producer"].items() if name != "delivery.timeout.ms"}
+    steps = [step | {"commit": number % 4 != 1} for number, step in enumerate(job["steps"])]
+    return job | {"producer": producer, "steps": steps, "close_after_ms": _CLOSE_AFTER_MS if closes else 0}
+
+
+def _with_habits(draw: Stream, job: Job) -> Job:
+    """Let a job use its library in other ways. Every other step stays plain, so that the role can make progress."""
+    habits = {name: values for name, values in _HABITS.items() if draw.chance(1, 2)}
+    steps = [
+        step | {name: draw.choice(values) for name, values in habits.items()} if number % 2 else step
+        for number, step in enumerate(job["steps"])
+    ]
+    return job | {"defaults": draw.chance(1, 2), "steps": steps}
 
 
 def describing_job(properties: Mapping[str, str]) -> Job:
@@ -80,6 +109,7 @@ def _job(draw: Stream, role: Role, member: int) -> Job:
             "enable.auto.commit": is_second_consumer and draw.chance(1, 2),
             "max.partition.fetch.bytes": draw.choice((32_768, 1_048_576)),
         },
+        "defaults": False,
         "close_after_ms": draw.between(4000, 12_000) if is_second_consumer else 0,
         "steps": _producer_steps(draw) if role is Role.PRODUCER else _reading_steps(draw, role),
     }

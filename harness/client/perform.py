@@ -8,23 +8,25 @@ from typing import Any
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
-from fencepost.checkers.kafka.client_library.rules import GUARANTEES, Role
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, Role
 from fencepost.harness.application.cluster.feeder import Feeder
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.series import NO_FAULTS
+from fencepost.harness.client.cases import ON_CLOSE, error_of, is_case
 from fencepost.harness.client.conductor import UNTIL_HEALED_US, Conductor
 from fencepost.harness.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.client.evidence import ViolationSteps
-from fencepost.harness.client.jobs import Job, jobs_of
+from fencepost.harness.client.jobs import Job, for_case, jobs_of
 from fencepost.harness.client.protocol import Library, Translator
 from fencepost.harness.client.table import Table, outcomes_of
 from fencepost.harness.client.transcript import Exchange, Transcript
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.terminal.screen import Screen
+from fencepost.harness.wire.error_cases import ErrorClass
 from fencepost.harness.wire.generated_faults import kafka_errors
 from fencepost.histories.durations import duration
 
@@ -51,15 +53,22 @@ class ClientPlan(Plan):
 
     library: as the driver has described it.
     properties: the user's, for its clients.
+    roles: those that the user has chosen.
     """
 
     library: Library
     is_aimed: bool = False
     properties: Mapping[str, str] = field(default_factory=dict)
+    roles: Sequence[Role] = tuple(Role)
 
     def jobs(self, run: Run) -> list[Job]:
         """Return the job of each instance."""
-        jobs = jobs_of(run.seed, self.library.unsupported, self.properties, is_plain=run.name == NO_FAULTS)
+        jobs = jobs_of(
+            run.seed, self.library.unsupported, self.properties, is_plain=run.name == NO_FAULTS or is_case(run)
+        )
+        jobs = [job for job in jobs if job["role"] in self.roles]
+        if (error := error_of(run)) is not None:
+            jobs = [for_case(job, closes=error.request == ON_CLOSE) for job in jobs]
         return [jobs[index] for index in run.only if index < len(jobs)] or jobs
 
     def symptom(self, violation: Mapping[str, Any]) -> str:
@@ -74,7 +83,7 @@ class ClientPlan(Plan):
 
     def errors_in(self, result: ApplicationResult) -> list[dict[str, Any]]:
         assert isinstance(result, ClientResult)
-        possible = kafka_errors()
+        possible = {} if ClientFacts.of(result.run.header).is_case else kafka_errors()
         return [
             {"request": api, "error": error, "applied": False, "realistic": True}
             for api, error in dict.fromkeys((one.api, error) for one in result.exchanges for error in one.errors)
@@ -117,13 +126,26 @@ def _until_healed(fault: Any) -> Any:
     return kept | {"duration_us": UNTIL_HEALED_US}
 
 
+def _facts(library: Library, run: Run, roles: list[str]) -> ClientFacts:
+    facts = ClientFacts(library.name, library.version, roles, library.unsupported, has_faults=run.name != NO_FAULTS)
+    if (error := error_of(run)) is None:
+        return facts
+    is_retriable = error.error_class is ErrorClass.RETRIABLE and len(run.faults) == 1
+    return replace(
+        facts,
+        is_case=True,
+        retriable_error=f"{error.request}:{error.error}" if is_retriable else None,
+        has_final_error=error.error_class is ErrorClass.FINAL,
+        documented=library.documented,
+    )
+
+
 def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener) -> Transcript:
-    server, (name, version, unsupported) = cluster.server, plan.library
-    roles = [job["role"] for job in jobs]
+    server, roles = cluster.server, [job["role"] for job in jobs]
     with server.locked() as execution:
         assert execution.wire_spec.contents is not None
         translator = Translator(execution.wire_spec.contents, secrets_in(plan.properties))
-        facts = ClientFacts(name, version, roles, unsupported, has_faults=run.name != NO_FAULTS)
+        facts = _facts(plan.library, run, roles)
         conductor, transcript = Conductor(execution, cluster.course, facts, translator, run.seed), Transcript(execution)
         end_us = execution.cluster.now_us + plan.deployment.timeout_us
 
@@ -167,5 +189,6 @@ def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResu
     result.data |= Table([result.data["extra"]]).to_data()
     # What a library logs under faults says little, unless the driver has failed.
     failures = [gap.message for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
-    result.data["application"] |= {"failures": failures} if failures else {"output": []}
+    has_aborted = any(rule.name in result.data["extra"]["violated"] for rule in SURVIVES.values())
+    result.data["application"] |= {"failures": failures} if failures or has_aborted else {"output": []}
     return result

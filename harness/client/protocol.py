@@ -1,6 +1,7 @@
 """Turns the lines of a driver into events. docs/reference/driver-protocol.md defines the lines."""
 
 import json
+import re
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -21,11 +22,25 @@ class ProtocolError(Exception):
 
 
 class Library(NamedTuple):
-    """What a driver says of its library in `startup_complete`."""
+    """What a driver says of its library in `startup_complete`.
+
+    oldest_version: the oldest that the driver supports, if it says.
+    documented: the retriable errors that the library documents as fatal.
+    """
 
     name: str
     version: str
     unsupported: tuple[str, ...]
+    oldest_version: str | None = None
+    documented: tuple[str, ...] = ()
+
+    @property
+    def is_too_old(self) -> bool:
+        """Whether its version is known to be older than the driver supports."""
+        own, oldest = (
+            [int(part) for part in re.findall(r"\d+", text or "")[:3]] for text in (self.version, self.oldest_version)
+        )
+        return bool(own) and own < oldest[: len(own)]
 
 
 class Report(NamedTuple):
@@ -89,7 +104,13 @@ class Line:
         for name in unsupported:
             if name not in list(Feature):
                 raise ProtocolError(f"{name!r:.60} is no feature; unsupported may list {', '.join(Feature)}")
-        return Library(self.text("library"), self.text("version"), tuple(sorted(set(unsupported))))
+        return Library(
+            name=self.text("library"),
+            version=self.text("version"),
+            unsupported=tuple(sorted(set(unsupported))),
+            oldest_version=self.get("oldest_version", str, None) and self.text("oldest_version"),
+            documented=tuple(self.texts("documented_fatal", [])),
+        )
 
 
 class Translator:

@@ -23,6 +23,8 @@ def outcomes_of(run: RunResult) -> dict[str, Any]:
     facts, own = ClientFacts.of(run.header), next(one for one in run.results if one.checker == ClientLibrary.name)
     return {
         "library": {"name": facts.library, "version": facts.version, "unsupported": list(facts.unsupported)},
+        "roles": list(facts.roles),
+        "documented": facts.retriable_error if facts.is_documented else None,
         "violated": list(own.counts),
         "compared": own.compared,
         "not_applicable": {rule.name: why for rule in GUARANTEES if (why := facts.why_not_applicable(rule))},
@@ -65,12 +67,15 @@ class Table:
     def __init__(self, runs: Iterable[Mapping[str, Any]]) -> None:
         known = [run for run in runs if "library" in run]
         self._library = known[0]["library"] if known else None
+        self._documented = list(dict.fromkeys(run["documented"] for run in known if run.get("documented")))
         self.rows: list[Row] = []
         for rule, (role, title, _) in GUARANTEES.items():
             violated = sum(rule.name in run["violated"] for run in known)
             held = sum(rule.name in run["compared"] and rule.name not in run["violated"] for run in known)
             compared = sum(run["compared"].get(rule.name, 0) for run in known)
-            reason = known[0]["not_applicable"].get(rule.name) if known else None
+            reasons = [run["not_applicable"].get(rule.name) for run in known]
+            own = [why for run, why in zip(known, reasons, strict=True) if role in run.get("roles", ())]
+            reason = (own or reasons)[0] if known and all(reasons) else None
             result = VIOLATED if violated else HELD if held else NOT_APPLICABLE if reason else NOT_CHECKED
             self.rows.append(
                 Row(
@@ -102,6 +107,8 @@ class Table:
                 for row in rows:
                     about = f"    {row.guarantee:<{titles}}  {row.rule:<{rules}}  "
                     screen.heading(about, (row.words, _STYLES[row.result]), hang=6)
+        if self._documented:
+            screen.caveats("tolerated", [f"documented as fatal: {', '.join(self._documented)}"])
         if reasons := dict.fromkeys(row.reason for row in self.rows if row.reason):
             screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], Rank.NOTE)
 

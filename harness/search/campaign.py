@@ -120,11 +120,10 @@ class _Search:
     def run(self, pool: TaskPool, progress: Progress) -> None:
         """Run the remaining seeds."""
         campaign, limit_s = self.campaign, self._config.time_limit_s
-        last_start = None if limit_s is None else time.monotonic() + limit_s
         begun: set[int] = set()
         grace_s = _GRACE_S + (0 if self._config.subject is None else self._config.subject.longest_s)
-        deadline = None if last_start is None else last_start + grace_s
-        for result in pool.run(self._items(last_start, begun), deadline):
+        deadline = None if limit_s is None else time.monotonic() + limit_s + grace_s * (1 + self._config.leading_seeds)
+        for result in pool.run(self._items(begun), deadline):
             if result.error is not None:
                 raise result.error
             begun.remove(result.item[1])
@@ -139,9 +138,11 @@ class _Search:
         if campaign.done < self._config.seeds and not self._is_over:
             campaign.stopped = TIME_IS_UP
 
-    def _items(self, last_start: float | None, begun: set[int]) -> Iterator[Item | NotYet]:
-        config = self._config
+    def _items(self, begun: set[int]) -> Iterator[Item | NotYet]:
+        config, last_start = self._config, None
         for seed in range(self._next_seed, config.first + config.seeds):
+            if last_start is None and config.time_limit_s is not None and seed >= config.first + config.leading_seeds:
+                last_start = time.monotonic() + config.time_limit_s
             needed = last_known_seed(config.first, seed) if config.branches else seed - _MOST_AHEAD
             while needed >= self._next_seed and self._failure is None:
                 yield NotYet()
@@ -164,7 +165,8 @@ class _Search:
             again = config.subject.run_seed(replace(config, is_remote=False), outcome.seed)
             outcome.run_directory, outcome.unstored = again.run_directory, again.unstored
         self.early[outcome.seed] = outcome
-        if (most := 1 if config.until_failure else config.most_failures) and campaign.is_found(outcome):
+        most_failures = None if outcome.seed < config.first + config.leading_seeds else config.most_failures
+        if (most := 1 if config.until_failure else most_failures) and campaign.is_found(outcome):
             self._failing = sorted([*self._failing, outcome.seed])[:most]
             self._failure = self._failing[-1] if len(self._failing) == most else None
         while self._next_seed in self.early and not self._is_over:

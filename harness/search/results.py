@@ -69,6 +69,7 @@ class CampaignConfig:
     is_remote: the workers cannot reach the store. `run_campaign` sets it.
     subject: performs the runs. `spec` then only describes the cluster, and has no faults if they are generated.
     most_failures: the campaign ends at so many failing seeds; None for no limit.
+    leading_seeds: so many of the first seeds count neither for that, nor for the time limit.
     """
 
     spec: RunSpec
@@ -87,6 +88,7 @@ class CampaignConfig:
     is_remote: bool = False
     subject: Subject | None = None
     most_failures: int | None = None
+    leading_seeds: int = 0
 
     @property
     def name(self) -> str:

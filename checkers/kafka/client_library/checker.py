@@ -10,6 +10,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.client_library.consumer import compare_consumers
 from fencepost.checkers.kafka.client_library.facts import OUTPUT, PRODUCED, TOPICS, partitions_of
+from fencepost.checkers.kafka.client_library.giving_up import abort_of, compare_endurance
 from fencepost.checkers.kafka.client_library.producer import compare_producer
 from fencepost.checkers.kafka.client_library.progress import Period, Standing, Wait, periods
 from fencepost.checkers.kafka.client_library.reports import Comparison, Reports
@@ -87,7 +88,8 @@ class ClientLibrary(BaseChecker):
     def _demand_guarantees(self, role: Role) -> None:
         """Leave the role's claim open unless each guarantee that applies was compared."""
         for rule, guarantee in GUARANTEES.items():
-            if guarantee.role is role and self._applies(rule) and not self.checks_of(rule):
+            is_due = rule is RECOVERS[role] or not self._facts.is_case
+            if guarantee.role is role and is_due and self._applies(rule) and not self.checks_of(rule):
                 what = f"{rule.name} was not checked ({role}: {guarantee.title})"
                 self.gap(f"{what}, because the driver reported nothing for it")
 
@@ -120,14 +122,14 @@ class ClientLibrary(BaseChecker):
             if instance.nonsense is not None:
                 self.gap(f"{who} broke the protocol: {instance.nonsense}", GapKind.COMMAND_FAILED)
                 is_sound = False
-            elif instance.crash is not None:
+            elif instance.crash is not None and abort_of(self._reports, instance) is None:
                 crash, methods = instance.crash
                 how = f"exited with code {crash.code}" if crash.code >= 0 else f"was ended by signal {-crash.code}"
                 how += "".join(f" in {method}" for method in methods[-1:])
                 self.gap(
                     f"{who} {how} at {seconds(crash.time_us)}; it must run until it is stopped", GapKind.COMMAND_FAILED
                 )
-        if is_sound and not any(one.has_requests for one in self._reports.of_role(role)):
+        if is_sound and not self._facts.is_case and not any(one.has_requests for one in self._reports.of_role(role)):
             self.gap(f"the driver did not work as a {role}: the cluster got no such request from it")
             return False
         return is_sound
@@ -139,6 +141,7 @@ class ClientLibrary(BaseChecker):
         else:
             comparison = (compare_producer if role is Role.PRODUCER else compare_consumers)(reports)
         self._leave_out_wrong_settings(role, comparison)
+        compare_endurance(reports, role, comparison)
         for gap in comparison.gaps:
             self.gap(gap)
         for rule in filter(self._applies, comparison.compared):
@@ -156,9 +159,10 @@ class ClientLibrary(BaseChecker):
     def _leave_out_wrong_settings(self, role: Role, comparison: Comparison) -> None:
         """Replace the findings that the driver's settings explain by a gap."""
         partitions = [self._reports.partition(key) for topic in (PRODUCED, OUTPUT) for key in partitions_of(topic)]
-        sends = (send for each in partitions if each.topic == PRODUCED for send in each.sends)
+        sends = [send for each in partitions if each.topic == PRODUCED for send in each.sends]
         reads = (read.answer for each in partitions if each.topic == OUTPUT for read in each.reads)
-        if role is Role.PRODUCER and self._applies(DUPLICATE_SEND) and not any(send.is_idempotent for send in sends):
+        is_plain = bool(sends) and not any(send.is_idempotent for send in sends)
+        if role is Role.PRODUCER and self._applies(DUPLICATE_SEND) and is_plain:
             rules, why = [DUPLICATE_SEND, SEND_ORDER], "the producer did not use idempotence"
         elif role is Role.CONSUMER and any(isinstance(one, AppFetch) and not one.read_committed for one in reads):
             rules, why = [RETURNED], "the consumer did not fetch with read_committed"
@@ -196,7 +200,7 @@ class ClientLibrary(BaseChecker):
             gap = "no fault was injected, so check the driver first"
         else:
             gap = standing.why_not_the_library(stall)
-        errors = [one.last_error for one in standing.instances if stall.instance in (None, one) and one.last_error]
+        errors = [one.errors[-1] for one in standing.instances if stall.instance in (None, one) and one.errors]
         error = max(errors, default=None)
         said = "" if error is None else f". Its last error, at {seconds(error.time_us)}: {error.message}"
         if gap is not None:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, fields
 from typing import Self
 
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, ROLE_NEEDS, Role
+from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, RETRIES, ROLE_NEEDS, Role
 from fencepost.histories.header import Header
 
 #: Fencepost writes `fed` and `input`. The producer writes `produced`, and the pipeline copies `input` to `output`.
@@ -30,6 +30,10 @@ class ClientFacts:
     can_fail_over: the cluster can do without a broker.
     has_faults: it is not the run that tries the driver.
     checked_us: progress is checked up to this time.
+    is_case: it is a short run of a sweep, which need not show each guarantee.
+    retriable_error: the only fault of that case, as `REQUEST:ERROR`, if it is retriable.
+    has_final_error: a client may be useless after the error of that case. Its calls must still return.
+    documented: the retriable errors that the library documents as fatal, each as `REQUEST` or `REQUEST:ERROR`.
     """
 
     library: str = ""
@@ -40,6 +44,10 @@ class ClientFacts:
     can_fail_over: bool = True
     has_faults: bool = True
     checked_us: int = 0
+    is_case: bool = False
+    retriable_error: str | None = None
+    has_final_error: bool = False
+    documented: Sequence[str] = ()
 
     @classmethod
     def of(cls, header: Header) -> Self:
@@ -49,10 +57,22 @@ class ClientFacts:
     def instances(self, role: Role) -> list[int]:
         return [instance for instance, own in enumerate(self.roles) if own == role]
 
+    @property
+    def is_documented(self) -> bool:
+        """Whether the library documents that it does not retry after the error of this run."""
+        error = self.retriable_error
+        return error is not None and not {error, error.partition(":")[0]}.isdisjoint(self.documented)
+
     def why_not_applicable(self, rule: Rule) -> str | None:
         """Return why a guarantee is not applicable, if it is not."""
         role, _, needs = GUARANTEES[rule]
         missing = next((feature for feature in (*ROLE_NEEDS[role], *needs) if feature in self.unsupported), None)
-        if missing is None and rule is FAILS_OVER[role] and not self.can_fail_over:
+        if missing is not None:
+            return f"no {missing.replace('_', ' ')}"
+        if role not in self.roles:
+            return "role not chosen"
+        if rule is FAILS_OVER[role] and not self.can_fail_over:
             return "needs every broker"
-        return missing and f"no {missing.replace('_', ' ')}"
+        if rule is RETRIES[role] and self.retriable_error is None:
+            return "retries need the sweep"
+        return "documented as fatal" if rule is RETRIES[role] and self.is_documented else None

@@ -97,7 +97,11 @@ class Standing:
         self.instances = reports.of_role(role)
         self.limit_us = limit_us(reports.wire)
         self.lacks_input = False
-        self.waits = [*self._open_calls(), *(self._writes() if role is Role.PRODUCER else self._reads())]
+        self.waits = list(self._open_calls())
+        # Only a pipeline replaces its clients.
+        must_work = role is Role.PIPELINE or not (reports.facts.has_final_error or reports.facts.is_documented)
+        if must_work:
+            self.waits += self._writes() if role is Role.PRODUCER else self._reads()
         self.stall = next((one for one in self.waits if period.end_us - one.since_us >= self.limit_us), None)
 
     @property

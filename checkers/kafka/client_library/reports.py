@@ -83,7 +83,7 @@ class Instance:
     calls: with its sends, in their order.
     reading: what decides where its consumer is, in order.
     alive_us: when it has shown that it is alive.
-    last_error: the last that its library has reported.
+    errors: those that its library has reported.
     nonsense: its first breach of the protocol.
     crash: the first exit that it had not announced, with its open calls.
     """
@@ -94,7 +94,7 @@ class Instance:
         default_factory=list
     )
     alive_us: list[int] = field(default_factory=list)
-    last_error: DriverError | DriverReturn | DriverSendResult | None = None
+    errors: list[DriverError | DriverReturn | DriverSendResult] = field(default_factory=list)
     nonsense: str | None = None
     crash: tuple[DriverExit, list[str]] | None = None
     has_requests: bool = False
@@ -179,7 +179,7 @@ class Reports:
     def _on_line(self, line: DriverLine, instance: Instance) -> str | None:
         """Return how the line breaks the protocol, if it does."""
         if isinstance(line, DriverError | DriverReturn | DriverSendResult) and line.message is not None:
-            instance.last_error = line
+            instance.errors.append(line)
         match line:
             case DriverNonsense():
                 return line.message

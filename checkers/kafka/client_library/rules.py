@@ -73,12 +73,22 @@ FAILS_OVER = {
     role: _rule(f"{role.title()}FailsOver", f"While one broker stays down, {words}.")
     for role, words in _GOES_ON.items()
 }
+RETRIES = {
+    role: _rule(
+        f"{role.title()}Retries",
+        f"One retriable error does not {harm}, unless the library documents that.",
+    )
+    for role, harm in zip(Role, ("fail a send", "end a consumer", "end a pipeline"), strict=True)
+}
+SURVIVES = {role: _rule(f"{role.title()}Survives", f"A {role} does not abort its process.") for role in Role}
 
 
 def _progress(role: Role) -> dict[Rule, Guarantee]:
     return {
         RECOVERS[role]: Guarantee(role, "goes on after the faults"),
         FAILS_OVER[role]: Guarantee(role, "goes on while a broker is down"),
+        RETRIES[role]: Guarantee(role, "outlasts a retriable error"),
+        SURVIVES[role]: Guarantee(role, "does not abort"),
     }
 
 

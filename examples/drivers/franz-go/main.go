@@ -20,7 +20,7 @@ var (
 )
 
 func main() {
-	job.Start("franz-go", "github.com/twmb/franz-go")
+	job.Start("franz-go", "github.com/twmb/franz-go", "1.15.0")
 	switch job.Role {
 	case "producer":
 		produce(newClient(producerOptions()))
@@ -43,8 +43,11 @@ func main() {
 }
 
 func commonOptions() []kgo.Opt {
-	options := []kgo.Opt{kgo.SeedBrokers(job.Brokers...), kgo.MetadataMinAge(500 * time.Millisecond),
+	options := []kgo.Opt{kgo.SeedBrokers(job.Brokers...),
 		kgo.RequestTimeoutOverhead(job.Producer.RequestTimeout.Duration())}
+	if !job.Defaults {
+		options = append(options, kgo.MetadataMinAge(500*time.Millisecond))
+	}
 	if job.TLS != nil {
 		options = append(options, kgo.DialTLSConfig(job.TLS))
 	}
@@ -55,13 +58,16 @@ func commonOptions() []kgo.Opt {
 }
 
 func producerOptions() []kgo.Opt {
+	options := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProduceRequestTimeout(job.Producer.RequestTimeout.Duration())}
+	if job.Defaults {
+		return options
+	}
 	codec := kgo.NoCompression()
 	if job.Producer.Compression == "gzip" {
 		codec = kgo.GzipCompression()
 	}
-	return []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec),
-		kgo.ProducerLinger(job.Producer.Linger.Duration()),
-		kgo.ProduceRequestTimeout(job.Producer.RequestTimeout.Duration())}
+	return append(options, kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(job.Producer.Linger.Duration()))
 }
 
 func groupOptions() []kgo.Opt {
@@ -96,17 +102,18 @@ func produce(client *kgo.Client) {
 		step := job.NextStep()
 		for _, one := range step.Records {
 			key, value := protocol.NewRecord(one.Partition, one.Size)
-			client.Produce(ctx, &kgo.Record{Topic: job.Output, Partition: one.Partition, Key: key, Value: value},
+			client.Produce(step.Cancel.Context(),
+				&kgo.Record{Topic: job.Output, Partition: one.Partition, Key: key, Value: value},
 				func(record *kgo.Record, err error) { protocol.Sent(key, record.Offset, err) })
 		}
 		if step.Wait {
-			protocol.Call("Flush", func() error { return client.Flush(ctx) })
+			protocol.Call("Flush", func() error { return client.Flush(step.Deadline.Context()) })
 		}
 		time.Sleep(step.Pause.Duration())
 	}
 }
 
-func poll(pollFetches func(context.Context) kgo.Fetches) (records []*kgo.Record) {
+func poll(ctx context.Context, pollFetches func(context.Context) kgo.Fetches) (records []*kgo.Record) {
 	limited, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()
 	protocol.Call("PollFetches", func() error {
@@ -122,7 +129,8 @@ func poll(pollFetches func(context.Context) kgo.Fetches) (records []*kgo.Record)
 
 func consume(client *kgo.Client) {
 	for end := job.CloseTime(); time.Now().Before(end); {
-		step, records := job.NextStep(), poll(client.PollFetches)
+		step := job.NextStep()
+		records := poll(step.Cancel.Context(), client.PollFetches)
 		var places []protocol.Fields
 		for i, one := range records {
 			protocol.Record(one.Topic, one.Partition, one.Offset, one.Key, one.Value)
@@ -131,8 +139,7 @@ func consume(client *kgo.Client) {
 			}
 		}
 		if len(records) > 0 && step.Commit && !job.Consumer.AutoCommit {
-			protocol.Committed(places,
-				protocol.Call("CommitRecords", func() error { return client.CommitRecords(ctx, records...) }))
+			commit(client, step, records, places)
 		}
 		client.AllowRebalance()
 		time.Sleep(step.Pause.Duration())
@@ -140,10 +147,23 @@ func consume(client *kgo.Client) {
 	protocol.Call("Close", func() error { client.CloseAllowingRebalance(); return nil })
 }
 
+func commit(client *kgo.Client, step protocol.Step, records []*kgo.Record, places []protocol.Fields) {
+	ctx := step.Deadline.Context()
+	switch step.CommitWith {
+	case "async":
+		client.CommitOffsets(ctx, client.UncommittedOffsets(), nil)
+	case "position":
+		protocol.Call("CommitUncommittedOffsets", func() error { return client.CommitUncommittedOffsets(ctx) })
+	default:
+		protocol.Committed(places,
+			protocol.Call("CommitRecords", func() error { return client.CommitRecords(ctx, records...) }))
+	}
+}
+
 // After an abort, the session goes back to the committed offsets by itself.
 func copyRecords(session *kgo.GroupTransactSession) {
 	for {
-		records := poll(session.PollFetches)
+		records := poll(ctx, session.PollFetches)
 		if len(records) == 0 {
 			continue
 		}

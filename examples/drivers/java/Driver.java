@@ -13,6 +13,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
@@ -37,13 +38,14 @@ public class Driver {
     static class Step {
         List<NewRecord> records;
         boolean wait, commit;
-        long pause_ms;
+        long pause_ms, deadline_ms, cancel_ms;
+        String commit_with;
     }
 
     static class Job {
         String role, output;
         List<String> inputs;
-        boolean cooperative;
+        boolean cooperative, defaults;
         long close_after_ms;
         JsonObject producer, consumer;
         Map<String, String> properties;
@@ -52,6 +54,9 @@ public class Driver {
 
     /** A pipeline gives up after so many errors with the same records. */
     static final int ATTEMPTS = 3;
+    /** The settings that a job with `defaults` leaves to the library. */
+    static final List<String> TUNING = List.of(
+        "linger.ms", "compression.type", "delivery.timeout.ms", "max.partition.fetch.bytes", "auto.commit.interval.ms");
     static final Gson JSON = new Gson();
     static final Job JOB = JSON.fromJson(System.getenv("FENCEPOST_JOB"), Job.class);
     static final long STARTED = System.currentTimeMillis() % 10_000_000;
@@ -60,7 +65,8 @@ public class Driver {
     public static void main(String[] arguments) throws IOException, InterruptedException {
         Properties build = new Properties();
         build.load(KafkaProducer.class.getResourceAsStream("/kafka/kafka-version.properties"));
-        say("startup_complete", "library", "kafka-clients", "version", build.get("version"));
+        say("startup_complete", "library", "kafka-clients", "version", build.get("version"),
+            "oldest_version", "3.0.2");
         var timer = Executors.newSingleThreadScheduledExecutor();
         timer.scheduleWithFixedDelay(() -> say("alive"), 1, 1, TimeUnit.SECONDS);
         try {
@@ -131,6 +137,7 @@ public class Driver {
         Map<String, Object> config = new HashMap<>();
         config.put("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
         settings.asMap().forEach((name, value) -> config.put(name, value.getAsString()));
+        if (JOB.defaults) config.keySet().removeAll(TUNING);
         if (JOB.cooperative) config.put("partition.assignment.strategy", CooperativeStickyAssignor.class.getName());
         config.putAll(JOB.properties);
         if ("consumer".equals(config.get("group.protocol"))) {
@@ -216,20 +223,34 @@ public class Driver {
         long end = JOB.close_after_ms == 0 ? Long.MAX_VALUE : System.currentTimeMillis() + JOB.close_after_ms;
         while (System.currentTimeMillis() < end) {
             Step step = nextStep();
+            if (step.cancel_ms > 0) {
+                CompletableFuture.delayedExecutor(step.cancel_ms, TimeUnit.MILLISECONDS).execute(consumer::wakeup);
+            }
             var records = poll(consumer);
             for (var one : records) {
                 say("record_data", "topic", one.topic(), "partition", one.partition(), "offset", one.offset(),
                     "key", one.key(), "value", one.value());
             }
-            if (commits && step.commit && !records.isEmpty()) {
-                var offsets = offsetsAfter(records);
-                boolean success = succeeds("commitSync", () -> consumer.commitSync(offsets));
-                say("offsets_committed", "success", success, "offsets",
-                    offsets.entrySet().stream().map(one -> place(one.getKey(), one.getValue().offset())).toList());
-            }
+            if (commits && step.commit && !records.isEmpty()) commit(consumer, offsetsAfter(records), step);
             Thread.sleep(step.pause_ms);
         }
         succeeds("close", consumer::close);
+    }
+
+    static void commit(KafkaConsumer<String, String> consumer, Map<TopicPartition, OffsetAndMetadata> offsets,
+                       Step step) {
+        if ("async".equals(step.commit_with)) {
+            succeeds("commitAsync", consumer::commitAsync);
+        } else if ("position".equals(step.commit_with)) {
+            succeeds("commitSync", consumer::commitSync);
+        } else {
+            boolean success = succeeds("commitSync", () -> {
+                if (step.deadline_ms > 0) consumer.commitSync(offsets, Duration.ofMillis(step.deadline_ms));
+                else consumer.commitSync(offsets);
+            });
+            say("offsets_committed", "success", success, "offsets",
+                offsets.entrySet().stream().map(one -> place(one.getKey(), one.getValue().offset())).toList());
+        }
     }
 
     static void pipeline(KafkaProducer<String, String> producer) throws InterruptedException {

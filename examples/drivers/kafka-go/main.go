@@ -15,13 +15,10 @@ import (
 	"github.com/segmentio/kafka-go/sasl/plain"
 )
 
-var (
-	job = protocol.ReadJob()
-	ctx = context.Background()
-)
+var job = protocol.ReadJob()
 
 func main() {
-	job.Start("kafka-go", "github.com/segmentio/kafka-go", "idempotence", "transactions")
+	job.Start("kafka-go", "github.com/segmentio/kafka-go", "0.4.47", "idempotence", "transactions")
 	var login sasl.Mechanism
 	if job.User != "" {
 		login = plain.Mechanism{Username: job.User, Password: job.Password}
@@ -49,7 +46,9 @@ func produce(transport *kafka.Transport) {
 		BatchTimeout: max(time.Millisecond, job.Producer.Linger.Duration()),
 		WriteTimeout: job.Producer.RequestTimeout.Duration(),
 		Balancer:     kafka.BalancerFunc(func(one kafka.Message, _ ...int) int { return one.WriterData.(int) })}
-	if job.Producer.Compression == "gzip" {
+	if job.Defaults {
+		writer.BatchTimeout = 0
+	} else if job.Producer.Compression == "gzip" {
 		writer.Compression = kafka.Gzip
 	}
 	for {
@@ -58,7 +57,7 @@ func produce(transport *kafka.Transport) {
 			key, value := protocol.NewRecord(one.Partition, one.Size)
 			message := kafka.Message{Key: key, Value: value, WriterData: int(one.Partition)}
 			unanswered.Add(1)
-			if err := writer.WriteMessages(ctx, message); err != nil {
+			if err := writer.WriteMessages(step.Cancel.Context(), message); err != nil {
 				answer([]kafka.Message{message}, err)
 			}
 		}
@@ -78,14 +77,19 @@ func consume(dialer *kafka.Dialer) {
 	if settings.AutoCommit {
 		config.CommitInterval = settings.AutoCommitInterval.Duration()
 	}
+	if job.Defaults {
+		config.MaxBytes, config.JoinGroupBackoff = 0, 0
+	}
 	reader := kafka.NewReader(config)
 	for end := job.CloseTime(); time.Now().Before(end); {
-		step, messages := job.NextStep(), poll(reader)
+		step := job.NextStep()
+		messages := poll(step.Cancel.Context(), reader)
 		for _, one := range messages {
 			protocol.Record(one.Topic, int32(one.Partition), one.Offset, one.Key, one.Value)
 		}
 		if len(messages) > 0 && (step.Commit || settings.AutoCommit) {
-			err := protocol.Call("CommitMessages", func() error { return reader.CommitMessages(ctx, messages...) })
+			err := protocol.Call("CommitMessages",
+				func() error { return reader.CommitMessages(step.Deadline.Context(), messages...) })
 			// With a CommitInterval, the call only queues the offsets.
 			if last := messages[len(messages)-1]; !settings.AutoCommit {
 				protocol.Committed([]protocol.Fields{protocol.Place(last.Topic, int32(last.Partition), last.Offset+1)}, err)
@@ -97,7 +101,7 @@ func consume(dialer *kafka.Dialer) {
 }
 
 // poll returns the messages that arrive within a short time.
-func poll(reader *kafka.Reader) (messages []kafka.Message) {
+func poll(ctx context.Context, reader *kafka.Reader) (messages []kafka.Message) {
 	limited, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
 	protocol.Call("FetchMessage", func() error {

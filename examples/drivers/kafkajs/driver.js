@@ -12,6 +12,7 @@ let steps = 0
 
 const newName = () => `${started}-${++names}`
 const nextStep = () => job.steps[steps++ % job.steps.length]
+const tuned = settings => (job.defaults ? {} : settings)
 const say = (name, fields) => console.log(JSON.stringify({ name, ...fields }))
 
 // Reports a call that may block, and its end.
@@ -67,7 +68,7 @@ const kafka = new Kafka({
 const newProducer = () => kafka.producer({
   idempotent: true,
   maxInFlightRequests: 1,
-  retry: { retries: Number.MAX_SAFE_INTEGER },
+  ...tuned({ retry: { retries: Number.MAX_SAFE_INTEGER } }),
   createPartitioner: Partitioners.DefaultPartitioner,
   transactionalId: job.producer['transactional.id'],
   transactionTimeout: job.producer['transaction.timeout.ms'],
@@ -118,11 +119,13 @@ async function startConsumer(eachBatch, onJoin = () => {}) {
     sessionTimeout: job.consumer['session.timeout.ms'],
     heartbeatInterval: job.consumer['heartbeat.interval.ms'],
     rebalanceTimeout: job.consumer['max.poll.interval.ms'],
-    maxBytesPerPartition: job.consumer['max.partition.fetch.bytes'],
+    ...tuned({ maxBytesPerPartition: job.consumer['max.partition.fetch.bytes'] }),
     maxWaitTimeInMs: 500,
   })
-  client.on(client.events.CRASH, ({ payload }) =>
-    say('error', { message: `crash, restart: ${payload.restart}: ${payload.error.message}` }))
+  client.on(client.events.CRASH, ({ payload }) => {
+    say(payload.restart ? 'error' : 'fatal_error', { message: `crash: ${payload.error.message}` })
+    if (!payload.restart && job.role === 'pipeline') giveUp(payload.error)
+  })
   client.on(client.events.GROUP_JOIN, ({ payload }) => {
     const partitions = Object.entries(payload.memberAssignment)
       .flatMap(([topic, numbers]) => numbers.map(partition => ({ topic, partition })))
@@ -134,9 +137,9 @@ async function startConsumer(eachBatch, onJoin = () => {}) {
   say('call', { method: 'run', endless: true })
   await client.run({
     autoCommit: job.consumer['enable.auto.commit'],
-    autoCommitInterval: job.consumer['auto.commit.interval.ms'],
+    ...tuned({ autoCommitInterval: job.consumer['auto.commit.interval.ms'] }),
     eachBatch: ({ batch }) => batch.isEmpty() || eachBatch(batch, client),
-  })
+  }).catch(error => say('fatal_error', { message: error.message }))
   return client
 }
 
@@ -151,9 +154,10 @@ async function report(batch, client) {
   if (step.commit && !job.consumer['enable.auto.commit']) {
     const offset = nextOffset(batch)
     // An error must not leave eachBatch, because KafkaJS would rightly pass the batch again.
-    const success = await call('commitOffsets', () => client.commitOffsets([{ topic, partition, offset: `${offset}` }]))
+    const commit = call('commitOffsets', () => client.commitOffsets([{ topic, partition, offset: `${offset}` }]))
       .then(() => true, () => false)
-    say('offsets_committed', { offsets: [{ topic, partition, offset }], success })
+      .then(success => say('offsets_committed', { offsets: [{ topic, partition, offset }], success }))
+    if (step.commit_with !== 'async') await commit
   }
   await sleep(step.pause_ms)
 }
@@ -162,7 +166,7 @@ async function consumer() {
   for (;;) {
     const client = await startConsumer(report)
     await sleep(job.close_after_ms || 2 ** 30)
-    await call('disconnect', () => client.disconnect())
+    await call('disconnect', () => client.disconnect()).catch(() => {})
     say('return', { method: 'run' })
   }
 }
@@ -202,9 +206,17 @@ async function pipeline() {
   await startConsumer(batch => copy(batch).catch(giveUp), () => joins++)
 }
 
+// The driver handles the errors of all its calls. So the library has thrown this one where nobody can catch it.
+process.on('uncaughtException', error => {
+  console.error(error)
+  if (error.stack?.includes('node_modules/kafkajs')) process.kill(process.pid, 'SIGABRT')
+  else process.exit(1)
+})
+
 say('startup_complete', {
   library: 'KafkaJS',
   version: require('kafkajs/package.json').version,
+  oldest_version: '2.0.0',
   unsupported: ['ordering', 'group_metadata'],
 })
 if (job.role !== 'describe') {

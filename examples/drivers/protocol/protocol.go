@@ -3,6 +3,7 @@
 package protocol
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -24,6 +25,16 @@ type Millis int
 
 func (ms Millis) Duration() time.Duration { return time.Duration(ms) * time.Millisecond }
 
+// Context returns one that is cancelled after this time; for 0, never.
+func (ms Millis) Context() context.Context {
+	if ms == 0 {
+		return context.Background()
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	time.AfterFunc(ms.Duration(), cancel)
+	return ctx
+}
+
 // Step is one round of the driver's loop.
 type Step struct {
 	Records []struct {
@@ -32,6 +43,9 @@ type Step struct {
 	}
 	Wait, Commit bool
 	Pause        Millis `json:"pause_ms"`
+	Deadline     Millis `json:"deadline_ms"`
+	Cancel       Millis `json:"cancel_ms"`
+	CommitWith   string `json:"commit_with"`
 }
 
 // Job has the settings that the Go libraries can apply.
@@ -39,6 +53,7 @@ type Job struct {
 	Role, Output string
 	Inputs       []string
 	Cooperative  bool
+	Defaults     bool
 	CloseAfter   Millis `json:"close_after_ms"`
 	Steps        []Step
 	Properties   map[string]string
@@ -110,7 +125,8 @@ func (job *Job) Take(name string) string {
 }
 
 // Start prints the first line, and then `alive` each second. It exits if a property was not taken.
-func (job *Job) Start(library, module string, unsupported ...string) {
+func (job *Job) Start(library, module, oldestVersion string, unsupported ...string) {
+	debug.SetTraceback("crash") // a panic ends with SIGABRT
 	for name := range job.Properties {
 		log.Fatalf("%s: this driver does not know the property", name)
 	}
@@ -122,7 +138,8 @@ func (job *Job) Start(library, module string, unsupported ...string) {
 			}
 		}
 	}
-	Say("startup_complete", Fields{"library": library, "version": version, "unsupported": unsupported})
+	Say("startup_complete", Fields{
+		"library": library, "version": version, "oldest_version": oldestVersion, "unsupported": unsupported})
 	go func() {
 		for range time.Tick(time.Second) {
 			Say("alive", Fields{})

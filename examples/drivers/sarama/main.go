@@ -21,7 +21,7 @@ var job = protocol.ReadJob()
 func main() {
 	config := newConfig()
 	// Old versions cannot pass the consumer's generation to a transaction.
-	job.Start("sarama", "github.com/IBM/sarama", "group_metadata", "commit_results")
+	job.Start("sarama", "github.com/IBM/sarama", "1.42.1", "group_metadata", "commit_results")
 	switch job.Role {
 	case "producer":
 		produce(config)
@@ -48,14 +48,17 @@ func newConfig() *sarama.Config {
 	c.Net.SASL.Enable, c.Net.SASL.User, c.Net.SASL.Password = job.User != "", job.User, job.Password
 	c.Net.DialTimeout, c.Net.ReadTimeout = producer.RequestTimeout.Duration(), consumer.RequestTimeout.Duration()
 	c.Net.MaxOpenRequests, c.Producer.Idempotent, c.Producer.RequiredAcks = 1, true, sarama.WaitForAll
-	c.Producer.Timeout, c.Producer.Flush.Frequency = producer.RequestTimeout.Duration(), producer.Linger.Duration()
+	c.Producer.Timeout = producer.RequestTimeout.Duration()
 	c.Producer.Return.Successes, c.Producer.Partitioner = true, sarama.NewManualPartitioner
-	c.Producer.Retry.Max = 1000
-	if producer.Compression == "gzip" {
+	if !job.Defaults {
+		c.Producer.Retry.Max, c.Producer.Flush.Frequency = 1000, producer.Linger.Duration()
+		c.Consumer.Fetch.Default = consumer.FetchBytes
+	}
+	if producer.Compression == "gzip" && !job.Defaults {
 		c.Producer.Compression = sarama.CompressionGZIP
 	}
 	c.Consumer.Return.Errors, c.Consumer.IsolationLevel = true, sarama.ReadCommitted
-	c.Consumer.Offsets.Initial, c.Consumer.Fetch.Default = sarama.OffsetOldest, consumer.FetchBytes
+	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	c.Consumer.Offsets.AutoCommit.Enable = consumer.AutoCommit
 	c.Consumer.Group.Session.Timeout = consumer.SessionTimeout.Duration()
 	c.Consumer.Group.Heartbeat.Interval = consumer.Heartbeat.Duration()

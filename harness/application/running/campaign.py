@@ -62,6 +62,11 @@ class ApplicationSubject:
         deployment = self.plan.deployment
         return ((7 + 2 * len(deployment.services)) * deployment.timeout_us + (deployment.duration_us or 0)) / 1_000_000
 
+    @property
+    def leading_seeds(self) -> int:
+        """How many runs come before those that the user has asked for."""
+        return 0
+
     def identity(self) -> str:
         """Return a hash, because commands may hold passwords."""
         plan = self.plan

@@ -55,7 +55,12 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
     schedules, notes = applicable(plan, series.reference, schedules) if schedules else ([], [])
     spec = replace(reference.result.run.spec, faults=[] if schedules else None, draw_from=plan.draw_from, duration_us=1)
     subject = ApplicationSubject(plan, series.reference, schedules)
-    config = campaign_config(spec, options["runs"], options, subject=subject, most_failures=options.get("failures"))
+    if (with_sweep := options.get("with_sweep")) is not None:
+        subject = with_sweep(subject, reference.result, first)
+    runs = None if options["runs"] is None else options["runs"] + subject.leading_seeds
+    config = campaign_config(
+        spec, runs, options, subject=subject, most_failures=options.get("failures"), leading_seeds=subject.leading_seeds
+    )
     done = run_with_progress(config, options["junit"], options)
     refusals = _refusals(done, reference.result)
     reduced: dict[str, Reduced] = {}
@@ -185,13 +190,15 @@ def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, F
                 summary.shown_violations(data)[0], summary.details(data), data["replay"], one.run_directory
             )
         faults = len(one.faults) if data is not None else None
-        failures[rule] = failure._replace(add_rows=partial(_add_reduced, one), faults=faults)
+        is_case = first.seed < campaign.config.first + campaign.config.leading_seeds
+        failures[rule] = failure._replace(add_rows=partial(_add_reduced, one, is_case), faults=faults)
     return failures
 
 
-def _add_reduced(one: Reduced, screen: Screen) -> None:
+def _add_reduced(one: Reduced, is_case: bool, screen: Screen) -> None:
+    """A case of a sweep is repeated by its name, not by its schedule."""
     application_output.add_reduced(screen, one)
-    if one.run_directory is not None and not one.is_exact:
+    if one.run_directory is not None and not (one.is_exact or is_case):
         again = f"instead of --runs, give --seed {one.seed} --schedule {shlex.quote(one.run_directory)}"
         screen.listed("again", [again], Rank.REPEAT)
 

@@ -56,11 +56,20 @@ _EXAMPLES = {
 
 def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig) -> Callable[[Campaign], None]:
     """Return the function to call after every run."""
-    watch.begin(what, "runs", config.seeds if config.time_limit_s is None else None, config.time_limit_s)
+    phase = (what, "runs", config.seeds if config.time_limit_s is None else None, config.time_limit_s)
+    if is_sweeping := config.leading_seeds > 0:
+        watch.begin("sweep", "cases", config.leading_seeds)
+    else:
+        watch.begin(*phase)
 
     def show(campaign: Campaign) -> None:
+        nonlocal is_sweeping
+        if is_sweeping and campaign.done > config.leading_seeds:
+            is_sweeping = False
+            watch.begin(*phase)
         words = [f"{verdict} {number}" for verdict in ("invalid", "unknown") if (number := campaign.count(verdict))]
-        watch.at(campaign.done, "   ".join(filter(None, (workers_words(campaign.workers), *words))), campaign.resumed)
+        before = campaign.resumed if is_sweeping else max(campaign.resumed, config.leading_seeds)
+        watch.at(campaign.done, "   ".join(filter(None, (workers_words(campaign.workers), *words))), before)
 
     return show
 

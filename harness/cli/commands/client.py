@@ -2,6 +2,7 @@
 
 import shutil
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -16,12 +17,14 @@ from fencepost.harness.cli.commands.application import (
     run_plan,
 )
 from fencepost.harness.cli.help import GroupedCommand
-from fencepost.harness.cli.options import Option, declared
-from fencepost.harness.cli.values import TIME, IntRange, Text
+from fencepost.harness.cli.options import Option, declared, refuse, remark, typed_parameters
+from fencepost.harness.cli.values import FLAG, TIME, Choice, IntRange, Text
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 
 if TYPE_CHECKING:
+    from fencepost.checkers.kafka.client_library.rules import Role
+    from fencepost.harness.client.protocol import Library
     from fencepost.harness.search.results import Campaign
     from fencepost.harness.terminal.screen import Screen
 
@@ -53,7 +56,7 @@ _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(o
 
 @click.command(
     cls=GroupedCommand,
-    first=("runs", "virtual-time", "client-property"),
+    first=("runs", "role", "skip-waits", "virtual-time", "client-property"),
     short_help="Test a Kafka client library against a failing cluster.",
     epilog=SCENARIO_LIST,
 )
@@ -61,10 +64,24 @@ _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(o
 @Option("--python", Text("PATH"), "The Python that has LIBRARY. It needs nothing else.", "Fencepost's own")
 @Option("--client-property", Text("NAME=VALUE"), "Give the library's clients this property.", multiple=True)
 @Option("--timeout", TIME, "A run is UNKNOWN if it takes longer.", default="10m")
+@Option("--role roles", Choice(["producer", "consumer", "pipeline"]), "Test only these roles.", multiple=True)
+@Option(
+    "--sweep/--no-sweep sweeps",
+    FLAG,
+    "First give each request each of its errors, one run for each. --runs and --time-limit count after that.",
+    "yes, unless --runs, --time-limit, --faults, --schedule or --real-kafka is given",
+)
+@Option(
+    "--case patterns",
+    Text("NAME"),
+    "Run only these cases of the sweep: a name, a part, or a pattern with *.",
+    multiple=True,
+)
 @declared(*_OWN, *_SHARED, *REAL_KAFKA)
 def client(words: tuple[str, ...], python: str | None, client_property: tuple[str, ...], **options: Any) -> int:
-    """Run a client library as an idempotent producer, a group consumer and a transactional pipeline under random
-    faults. Compare what it tells its caller with the log, and demand that it goes on.
+    """Run a client library as an idempotent producer, a group consumer and a transactional pipeline: with each
+    error of each request, and then under random faults. Compare what it tells its caller with the log, and
+    demand that it goes on.
 
     \b
     fencepost client aiokafka --virtual-time
@@ -83,6 +100,7 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
         raise InputError("--timeout must be longer than 0")
     options |= _FIXED | perform.CLUSTER
     options["schedules"], deployment = read_deployment(options, words)
+    _choose_sweep(options)
     _choose_defaults(options)
     try:
         with interruptible():
@@ -97,8 +115,11 @@ def client(words: tuple[str, ...], python: str | None, client_property: tuple[st
         reduced_rules=None if options["virtual_time"] else 1,
         library=library,
         properties=properties,
+        roles=_roles(options["roles"], library),
     )
     say(f"fencepost: testing {library.name} {library.version}", err=True)
+    if library.is_too_old:
+        remark(f"the driver supports {library.oldest_version} and later, so a failure may be its own")
     return run_plan(plan, options, _report)
 
 
@@ -124,6 +145,32 @@ def _properties(texts: Sequence[str]) -> dict[str, str]:
     if not all(name.strip() and equals for name, equals, _ in pairs):
         raise InputError("--client-property: write NAME=VALUE, such as linger.ms=20")
     return {name.strip(): value for name, _, value in pairs}
+
+
+def _roles(names: Sequence[str], library: "Library") -> "tuple[Role, ...]":
+    """Return the roles that --role names, or all. Raises InputError."""
+    from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Role
+
+    for name in names:
+        if missing := [feature for feature in ROLE_NEEDS[Role(name)] if feature in library.unsupported]:
+            raise InputError(f"--role {name}: the driver lists {missing[0]} as unsupported; choose another role")
+    return tuple(role for role in Role if role in names or not names)
+
+
+def _choose_sweep(options: dict[str, Any]) -> None:
+    """A command that says which runs it wants gets a sweep only if it asks for one. Raises InputError."""
+    from fencepost.harness.client.sweep import with_sweep
+
+    if options["patterns"]:
+        refuse(["runs", "time_limit", "faults"], "--case has no random runs; leave one of them out")
+        options["runs"] = 0
+    elif not options["sweeps"] and typed_parameters(
+        ["sweeps", "runs", "time_limit", "faults", "schedule", "real_kafka"]
+    ):
+        return
+    refuse(["schedule"], "a sweep chooses its own faults; leave it out")
+    refuse(["real_kafka"], "a sweep needs the simulated cluster; leave it out")
+    options["with_sweep"] = partial(with_sweep, options["patterns"])
 
 
 def _choose_defaults(options: dict[str, Any]) -> None:
@@ -162,9 +209,11 @@ def _fail(why: str, options: Mapping[str, Any]) -> int:
 
 
 def _report(campaign: "Campaign", screen: "Screen | None") -> Mapping[str, Any]:
+    from fencepost.harness.client import sweep
     from fencepost.harness.client.table import Table
 
-    table = Table(outcome.extra for outcome in campaign.all_outcomes())
+    table, grid = Table(outcome.extra for outcome in campaign.all_outcomes()), sweep.grid_of(campaign)
     if screen is not None:
+        sweep.add_sweep(screen, grid)
         table.add_rows(screen)
-    return table.to_data()
+    return table.to_data() | {"cases": sweep.cases_data(grid)}

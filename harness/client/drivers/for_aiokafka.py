@@ -21,6 +21,7 @@ from .job import (
     calling,
     committing,
     give_up,
+    limit_s,
     say,
     say_ended,
     say_partitions,
@@ -43,7 +44,13 @@ def main() -> None:
     """Do the job of the environment."""
     job = Job()
     job.require_known([*_parameters(AIOKafkaProducer), *_parameters(AIOKafkaConsumer)])
-    say("startup_complete", library="aiokafka", version=aiokafka.__version__, unsupported=["group_metadata"])
+    say(
+        "startup_complete",
+        library="aiokafka",
+        version=aiokafka.__version__,
+        oldest_version="0.8.0",
+        unsupported=["group_metadata"],
+    )
     if job.role != "describe":
         asyncio.run(_work(job))
 
@@ -95,8 +102,8 @@ async def _produce(job: Job) -> None:
             else:
                 future.add_done_callback(partial(_answered, key))
         if step["wait"]:
-            with contextlib.suppress(KafkaError), calling("flush"):
-                await producer.flush()
+            with contextlib.suppress(KafkaError, asyncio.TimeoutError), calling("flush"):
+                await asyncio.wait_for(producer.flush(), limit_s(step, "deadline_ms"))
         await asyncio.sleep(step["pause_ms"] / 1000)
 
 
@@ -107,11 +114,21 @@ def _answered(key: str, future: asyncio.Future[Any]) -> None:
         say("producer_send_success", key=key, offset=future.result().offset)
 
 
-async def _poll(consumer: Any) -> tuple[list[Any], dict[Any, int]]:
+async def _unless_cancelled(call: Any, cancel_s: float | None) -> Any:
+    """Unlike `wait_for` in some versions of Python, this never drops a result."""
+    if cancel_s is None:
+        return await call
+    task = asyncio.ensure_future(call)
+    asyncio.get_running_loop().call_later(cancel_s, task.cancel)
+    await asyncio.wait([task])
+    return None if task.cancelled() else task.result()
+
+
+async def _poll(consumer: Any, cancel_s: float | None = None) -> tuple[list[Any], dict[Any, int]]:
     """Return the records, and the offsets to commit after them."""
     try:
         with calling("getmany"):
-            polled = await consumer.getmany(timeout_ms=POLL_MS)
+            polled = await _unless_cancelled(consumer.getmany(timeout_ms=POLL_MS), cancel_s) or {}
     except KafkaError:
         await asyncio.sleep(RETRY_S)
         return [], {}
@@ -123,14 +140,22 @@ async def _consume(job: Job) -> None:
     while True:
         consumer = await _started(job, AIOKafkaConsumer, job.consumer, _Listener())
         for step in job.steps_until_close():
-            records, offsets = await _poll(consumer)
+            records, offsets = await _poll(consumer, limit_s(step, "cancel_ms"))
             for one in records:
                 say_record(one.topic, one.partition, one.offset, one.key, one.value)
             if records and step["commit"] and not job.has_auto_commit:
-                with committing((where.topic, where.partition, offset) for where, offset in offsets.items()):
-                    await consumer.commit(offsets)
+                await _commit(consumer, offsets, step)
             await asyncio.sleep(step["pause_ms"] / 1000)
         await _stop(consumer)
+
+
+async def _commit(consumer: Any, offsets: dict[Any, int], step: dict[str, Any]) -> None:
+    if step.get("commit_with") == "position":
+        with contextlib.suppress(KafkaError), calling("commit"):
+            await consumer.commit()
+    else:
+        with committing((where.topic, where.partition, offset) for where, offset in offsets.items()):
+            await asyncio.wait_for(consumer.commit(offsets), limit_s(step, "deadline_ms"))
 
 
 async def _pipeline(job: Job) -> None:

@@ -19,6 +19,7 @@ from .job import (
     calling,
     committing,
     give_up,
+    limit_s,
     say,
     say_ended,
     say_partitions,
@@ -41,7 +42,7 @@ def main() -> None:
     except KafkaException as error:
         sys.exit(error.args[0].str())
     version = f"{confluent_kafka.__version__} (librdkafka {confluent_kafka.libversion()[0]})"
-    say("startup_complete", library="confluent-kafka", version=version)
+    say("startup_complete", library="confluent-kafka", version=version, oldest_version="2.0.2")
     if job.role != "describe":
         stay_alive()
         {"producer": _produce, "consumer": _consume, "pipeline": _pipeline}[job.role](job)
@@ -67,7 +68,7 @@ def _produce(job: Job) -> None:
                 _answered(key, error, None)
         if step["wait"]:
             with contextlib.suppress(*_ERRORS), calling("flush"):
-                producer.flush()
+                producer.flush(limit_s(step, "deadline_ms") or -1)
         time.sleep(step["pause_ms"] / 1000)
         try:
             producer.poll(0)
@@ -110,12 +111,12 @@ class _Member:
         revoked = {(one.topic, one.partition) for one in partitions}
         self.records = [one for one in self.records if (one.topic(), one.partition()) not in revoked]
 
-    def poll(self) -> list[Any]:
+    def poll(self, timeout_ms: int = POLL_MS) -> list[Any]:
         """Read the records that are ready, and return the offsets to commit after them."""
         self.records = []
         with contextlib.suppress(*_ERRORS), calling("poll"):
             while len(self.records) < _MOST_RECORDS:
-                record = self.consumer.poll(0 if self.records else POLL_MS / 1000)
+                record = self.consumer.poll(0 if self.records else timeout_ms / 1000)
                 if record is None:
                     break
                 if record.error():
@@ -135,27 +136,36 @@ def _consume(job: Job) -> None:
     while True:
         member = _Member(job, _report)
         for step in job.steps_until_close():
-            offsets = member.poll()
+            offsets = member.poll(step.get("cancel_ms", POLL_MS))
             if offsets and step["commit"] and not job.has_auto_commit:
-                with committing((one.topic, one.partition, one.offset) for one in offsets):
-                    for one in member.consumer.commit(offsets=offsets, asynchronous=False):
-                        if one.error:
-                            raise KafkaException(one.error)
+                _commit(member.consumer, offsets, step)
             time.sleep(step["pause_ms"] / 1000)
         with contextlib.suppress(*_ERRORS), calling("close"):
             member.consumer.close()
 
 
-def _patiently(producer: Any, method: str, *arguments: Any) -> None:
+def _commit(consumer: Any, offsets: list[Any], step: dict[str, Any]) -> None:
+    if "commit_with" in step:
+        with contextlib.suppress(*_ERRORS), calling("commit"):
+            consumer.commit(asynchronous=step["commit_with"] == "async")
+        return
+    with committing((one.topic, one.partition, one.offset) for one in offsets):
+        for one in consumer.commit(offsets=offsets, asynchronous=False):
+            if one.error:
+                raise KafkaException(one.error)
+
+
+def _patiently(producer: Any, method: str, *arguments: Any, deadline_s: float | None = None) -> None:
     """Repeat a transactional call while its error is retriable, as librdkafka's manual says."""
     while True:
         try:
             with calling(method):
-                getattr(producer, method)(*arguments, _CALL_TIMEOUT_S)
+                getattr(producer, method)(*arguments, deadline_s or _CALL_TIMEOUT_S)
                 return
         except KafkaException as error:
             if not error.args[0].retriable():
                 raise
+        deadline_s = None
 
 
 def _pipeline(job: Job) -> None:
@@ -185,12 +195,12 @@ def _copy(job: Job, producer: Any, records: list[Any], offsets: list[Any], metad
                     producer.flush()
             _patiently(producer, "send_offsets_to_transaction", offsets, metadata)
             if step["commit"]:
-                _patiently(producer, "commit_transaction")
+                _patiently(producer, "commit_transaction", deadline_s=limit_s(step, "deadline_ms"))
                 is_committed = True
         except KafkaException as error:
             if (failures := failures + 1) == ATTEMPTS or not error.args[0].txn_requires_abort():
                 raise
         if not is_committed:
-            _patiently(producer, "abort_transaction")
+            _patiently(producer, "abort_transaction", deadline_s=limit_s(step, "deadline_ms"))
         say_ended(name, is_committed)
         time.sleep(step["pause_ms"] / 1000)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 import time
 from functools import partial
 from typing import Any
@@ -20,6 +21,7 @@ from .job import (
     calling,
     committing,
     give_up,
+    limit_s,
     say,
     say_ended,
     say_partitions,
@@ -28,6 +30,7 @@ from .job import (
 )
 
 _HAS_GROUP_METADATA = hasattr(KafkaConsumer, "group_metadata")
+_HAS_COMMIT_TIMEOUT = "timeout_ms" in inspect.signature(KafkaConsumer.commit).parameters
 
 
 class _Listener(kafka.ConsumerRebalanceListener):  # type: ignore[misc]
@@ -51,7 +54,13 @@ def main() -> None:
         "group_metadata": _HAS_GROUP_METADATA,
     }
     unsupported = [name for name, is_offered in offers.items() if not is_offered]
-    say("startup_complete", library="kafka-python", version=kafka.__version__, unsupported=unsupported)
+    say(
+        "startup_complete",
+        library="kafka-python",
+        version=kafka.__version__,
+        oldest_version="2.0.2",
+        unsupported=unsupported,
+    )
     if job.role != "describe":
         stay_alive()
         {"producer": _produce, "consumer": _consume, "pipeline": _pipeline}[job.role](job)
@@ -82,7 +91,7 @@ def _produce(job: Job) -> None:
                 future.add_callback(partial(_succeeded, key)).add_errback(partial(_failed, key))
         if step["wait"]:
             with contextlib.suppress(KafkaError), calling("flush"):
-                producer.flush()
+                producer.flush(limit_s(step, "deadline_ms"))
         time.sleep(step["pause_ms"] / 1000)
 
 
@@ -94,11 +103,11 @@ def _failed(key: str, error: Exception) -> None:
     say("producer_send_error", key=key, message=repr(error))
 
 
-def _poll(consumer: Any) -> tuple[list[Any], dict[Any, Any]]:
+def _poll(consumer: Any, timeout_ms: int = POLL_MS) -> tuple[list[Any], dict[Any, Any]]:
     """Return the records, and the offsets to commit after them."""
     polled = {}
     with contextlib.suppress(KafkaError), calling("poll"):
-        polled = consumer.poll(POLL_MS)
+        polled = consumer.poll(timeout_ms)
     no_metadata = ("", -1)[: len(OffsetAndMetadata._fields) - 1]
     offsets = {where: OffsetAndMetadata(some[-1].offset + 1, *no_metadata) for where, some in polled.items() if some}
     return [record for some in polled.values() for record in some], offsets
@@ -108,15 +117,25 @@ def _consume(job: Job) -> None:
     while True:
         consumer = _new_consumer(job, _Listener())
         for step in job.steps_until_close():
-            records, offsets = _poll(consumer)
+            records, offsets = _poll(consumer, step.get("cancel_ms", POLL_MS))
             for one in records:
                 say_record(one.topic, one.partition, one.offset, one.key, one.value)
             if records and step["commit"] and not job.has_auto_commit:
-                with committing((where.topic, where.partition, one.offset) for where, one in offsets.items()):
-                    consumer.commit(offsets)
+                _commit(consumer, offsets, step)
             time.sleep(step["pause_ms"] / 1000)
         with contextlib.suppress(KafkaError), calling("close"):
             consumer.close()
+
+
+def _commit(consumer: Any, offsets: dict[Any, Any], step: dict[str, Any]) -> None:
+    if "commit_with" in step:
+        method = "commit_async" if step["commit_with"] == "async" else "commit"
+        with contextlib.suppress(KafkaError), calling(method):
+            getattr(consumer, method)()
+        return
+    limit = {"timeout_ms": step["deadline_ms"]} if "deadline_ms" in step and _HAS_COMMIT_TIMEOUT else {}
+    with committing((where.topic, where.partition, one.offset) for where, one in offsets.items()):
+        consumer.commit(offsets, **limit)
 
 
 def _pipeline(job: Job) -> None:

@@ -23,6 +23,14 @@ _ARGUMENTS = {
     "sasl.username": "sasl_plain_username",
     "sasl.password": "sasl_plain_password",
 }
+#: The settings that a job with `defaults` leaves to the library.
+_TUNING = (
+    "linger.ms",
+    "compression.type",
+    "delivery.timeout.ms",
+    "max.partition.fetch.bytes",
+    "auto.commit.interval.ms",
+)
 _TEXTS = ("_id", "_rack", "_username", "_password", "file")
 
 #: Callbacks may run in a thread of the library.
@@ -81,6 +89,11 @@ def committing(offsets: Iterable[tuple[str, int, int]]) -> Iterator[None]:
     say("offsets_committed", success=success, offsets=places)
 
 
+def limit_s(step: Mapping[str, Any], field: str) -> float | None:
+    """Return the `deadline_ms` or `cancel_ms` of a step in seconds, if it has one."""
+    return step[field] / 1000 if field in step else None
+
+
 def say_ended(transaction: str, is_committed: bool) -> None:
     """Report that the library has committed or aborted a transaction."""
     say("transaction_committed" if is_committed else "transaction_aborted", transaction=transaction)
@@ -110,6 +123,10 @@ class Job:
         self.properties: dict[str, str] = data["properties"]
         self.is_cooperative: bool = data["cooperative"]
         self.has_auto_commit: bool = self.consumer["enable.auto.commit"]
+        if data.get("defaults"):
+            for name in _TUNING:
+                self.producer.pop(name, None)
+                self.consumer.pop(name, None)
         self.steps: Iterator[dict[str, Any]] = itertools.cycle(data["steps"])
         self._close_after_s = data["close_after_ms"] / 1000 or float("inf")
         started_ms = int(time.time() * 1000) % 10_000_000

@@ -93,6 +93,16 @@ def test_the_page_has_every_feature_and_every_field_of_a_job() -> None:
     assert [name for name in (*Feature, *describing_job({})) if f"`{name}`" not in PAGE] == []
 
 
+def test_seeds_vary_how_the_library_is_used_but_a_plain_job_does_not() -> None:
+    def used(is_plain: bool) -> set[str]:
+        jobs = [job for seed in range(9) for job in jobs_of(seed, (), {}, is_plain)]
+        return {name for job in jobs for part in (job, *job["steps"]) for name, value in part.items() if value}
+
+    habits = {"defaults", "commit_with", "deadline_ms", "cancel_ms"}
+    assert habits <= used(False) - used(True)
+    assert all(f"`{name}`" in PAGE for name in habits)
+
+
 def test_every_seed_aborts_a_written_transaction_and_commits_by_hand() -> None:
     for seed in range(20):
         jobs = jobs_of(seed, (), {})

@@ -223,7 +223,7 @@ def test_the_bugs_of_aiokafka_are_found_and_shrunk(fencepost: Command) -> None:
     """The producer's is its issue 1017."""
     if pytest.importorskip("aiokafka").__version__ != "0.15.0":
         pytest.skip("another version may have other bugs")
-    out = in_new_process("client", "aiokafka", "--virtual-time", "--budget", "1h").stdout
+    out = in_new_process("client", "aiokafka", "--virtual-time", "--no-sweep", "--budget", "1h").stdout
     words = " ".join(out.split())
     assert re.search(r"stop was called .* faults to [12], with only the consumer", words)
     found = re.search(r"ProducerRecovers in [^:]*, shrunk to [12] fault.*OutOfOrderSequence.*? (store/\S+)", words)

@@ -6,7 +6,7 @@ import pytest
 from driver_history import LIMIT_S, DriverRun
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.kafka.client_library.rules import GUARANTEES
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES, RETRIES, SURVIVES
 from fencepost.histories.event import INFO, OK
 
 LATE_S = LIMIT_S + 1
@@ -112,7 +112,8 @@ def test_a_violation_is_found(run: DriverRun, rules: list[str], words: str) -> N
 
 
 def test_every_rule_has_a_violation_above() -> None:
-    assert {name for _, names, _ in VIOLATIONS for name in names} == {rule.name for rule in GUARANTEES}
+    own = GUARANTEES.keys() - {*RETRIES.values(), *SURVIVES.values()}  # see test_giving_up.py
+    assert {name for _, names, _ in VIOLATIONS for name in names} == {rule.name for rule in own}
 
 
 @pytest.mark.parametrize(
@@ -168,7 +169,7 @@ def hanging() -> DriverRun:
         (producer().deliver("a").returns(0), {}, "only a consumer has"),
         (consumer().returns(0).say("nonsense", message="it rambled").returns(2), {}, "it rambled"),
         (pipeline().say("end", transaction="t", is_committed=True), {}, "did not begin the transaction"),
-        (pipeline().call("close").say("exit", code=-6), {}, "was ended by signal 6 in close"),
+        (pipeline().call("close").say("exit", code=-9), {}, "was ended by signal 9 in close"),
         (producer().deliver("a").send("bc").fault().wait(20).answer("b", error="late").wait(20), {}, "not checked"),
         (producer().deliver("a").write("b"), {}, "1 record of no producer_send"),
         (producer().send("a").write("aa", producer=None).answer("a"), {}, "did not use idempotence"),

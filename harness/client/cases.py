@@ -1,0 +1,89 @@
+"""The cases of a library's sweep: each request of each role, with each error that Kafka can give it, once."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from fencepost.checkers.kafka.client_library.facts import FED, ClientFacts
+from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.request_cases import WORK
+from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass, error_cases, possible_cases
+from fencepost.harness.wire.requests import APIS
+from fencepost.nemesis.core.events import APPLICATION, SENDING
+
+#: A consumer sends these only when it is closed, and after a leader has changed.
+ON_CLOSE, _ON_NEW_LEADER = "LeaveGroup", "OffsetForLeaderEpoch"
+_PREFIX = "sweep/"
+#: The fault ends with its one error, or with the run.
+_PATIENCE_US = 600_000_000
+_APIS = {api.title: api for _, api in sorted(APIS.items())}
+
+
+def cases_of(watched: ApplicationResult) -> list[Case]:
+    """Return the cases for what a driver has sent in its run without faults. Retriable errors come first."""
+    roles = list(map(Role, ClientFacts.of(watched.run.header).roles))
+    errors = {role: dict.fromkeys(_errors_of(watched, instance, role)) for instance, role in enumerate(roles)}
+    # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
+    known = [one for one in errors.get(Role.CONSUMER, ()) if one.request != "FindCoordinator"]
+    cases = [
+        _case(role, error, instance, watched.run.spec.seed)
+        for instance, role in enumerate(roles)
+        for error in errors[role]
+        if role is not Role.PIPELINE or error not in known
+    ]
+    return sorted(cases, key=lambda case: case.likelihood)
+
+
+def is_case(run: Run) -> bool:
+    """Return whether a run is one of a sweep."""
+    return run.name.startswith(_PREFIX)
+
+
+def error_of(run: Run) -> ErrorCase | None:
+    """Return the error of a case, as its name says. None for any other run."""
+    if not is_case(run):
+        return None
+    role, request, column = run.name.removeprefix(_PREFIX).split("/")
+    fitting = [one for one in error_cases(_APIS[request]) if _column(one) == column]
+    # An error of two classes is abortable in a transaction, and final outside one.
+    return fitting[0 if role == Role.PIPELINE else -1]
+
+
+def _errors_of(watched: ApplicationResult, instance: int, role: Role) -> Iterator[ErrorCase]:
+    frames = [tally.last for sender, tally in watched.course.requests.items() if sender.instance == instance]
+    for frame in sorted(frames, key=lambda frame: frame.api.key):
+        yield from possible_cases(frame, watched.run.spec.mode)
+    if role is Role.CONSUMER:
+        if any(frame.api.title == "JoinGroup" for frame in frames):
+            yield from error_cases(_APIS[ON_CLOSE])
+        if ClientFacts.of(watched.run.header).can_fail_over:
+            yield from error_cases(_APIS[_ON_NEW_LEADER])
+
+
+def _column(error: ErrorCase) -> str:
+    return f"{error.error}:applied" if error.is_applied else error.error
+
+
+def _case(role: Role, error: ErrorCase, instance: int, seed: int) -> Case:
+    name = f"{_PREFIX}{role}/{error.request}/{_column(error)}"
+    return Case(
+        row=Row(role.value, error.request),
+        column=_column(error),
+        what=f"{error.request} {'takes effect and ' if error.is_applied else ''}gets {error.error} once",
+        area=WORK.get(error.request, Area.READ),
+        run=Run(name, seed, _faults(error), is_quiet=True, only=[instance]),
+        likelihood=Likelihood.HIGH if error.error_class is ErrorClass.RETRIABLE else Likelihood.LOW,
+        is_required=error.request in WORK,
+    )
+
+
+def _faults(error: ErrorCase) -> Sequence[dict[str, Any]]:
+    """A request that carries work fails when the library has some state. The third transaction is to be committed."""
+    trigger = {"point": f"{SENDING}:{error.request}", "count": 3 if error.request in WORK else 1}
+    fault = error.fault() | {"times": 1, "duration_us": _PATIENCE_US, "at_point": trigger}
+    if error.request != _ON_NEW_LEADER:
+        return [fault]
+    at_work = {"point": f"{APPLICATION}fetched:{FED}", "count": 3}
+    return [fault, {"kind": "shutdown", "target": "here", "duration": "1s", "at_point": at_work}]

@@ -1,0 +1,63 @@
+"""A library must not abort, nor give up after one retriable error."""
+
+from typing import Any
+
+import pytest
+from driver_history import LIMIT_S, DriverRun
+
+ROLES = ("producer", "consumer", "pipeline")
+CASE = {"is_case": True, "retriable_error": "EndTxn:NOT_COORDINATOR"}
+
+
+def broken(run: DriverRun, **facts: Any) -> list[str]:
+    return list(run.result(**facts).counts)
+
+
+def fatal(run: DriverRun) -> DriverRun:
+    return run.say("error", message="no coordinator", is_fatal=True)
+
+
+def failed_call(role: str) -> DriverRun:
+    return DriverRun(role).fault().call("commit").say("return", method="commit", message="no coordinator")
+
+
+@pytest.mark.parametrize("role", ROLES)
+def test_only_a_fatal_error_after_the_fault_breaks_the_rule(role: str) -> None:
+    assert broken(fatal(DriverRun(role).fault()), **CASE) == [f"{role.title()}Retries"]
+    assert broken(fatal(DriverRun(role)).fault(), **CASE) == broken(failed_call(role), **CASE) == []
+
+
+@pytest.mark.parametrize(
+    ("facts", "rules"),
+    [
+        ({}, ["ProducerRetries"]),
+        ({"documented": ["EndTxn:OTHER", "Produce"]}, ["ProducerRetries"]),
+        ({"documented": ["EndTxn"]}, []),
+        ({"documented": ["EndTxn:NOT_COORDINATOR"]}, []),
+        ({"retriable_error": None}, []),
+        ({"doubt": "the machine was too slow"}, []),
+    ],
+)
+def test_a_failed_send(facts: dict[str, Any], rules: list[str]) -> None:
+    assert broken(DriverRun("producer").send("a").fault().answer("a", error="no"), **CASE | facts) == rules
+
+
+def test_a_pipeline_without_group_metadata_may_exit_by_itself() -> None:
+    facts = CASE | {"unsupported": ["group_metadata"]}
+    assert broken(fatal(DriverRun("pipeline").fault()), **facts) == []
+    assert broken(fatal(failed_call("pipeline")), **facts) == ["PipelineRetries"]
+
+
+def test_after_a_final_error_a_send_may_fail_but_not_hang() -> None:
+    facts = {"is_case": True, "has_final_error": True}
+    assert broken(DriverRun("producer").fault().send("a").wait(LIMIT_S + 1), **facts) == ["ProducerRecovers"]
+    failing = DriverRun("producer").fault().send("a").answer("a", error="denied").wait(LIMIT_S + 1)
+    assert failing.result(**facts).verdict == "valid"
+
+
+@pytest.mark.parametrize("role", ROLES)
+def test_an_abort_in_a_call_or_under_a_fault_is_the_librarys(role: str) -> None:
+    for run in (DriverRun(role).call("poll").say("exit", code=-6), DriverRun(role).fault().say("exit", code=139)):
+        assert broken(run) == [f"{role.title()}Survives"]
+    for run in (DriverRun(role).say("exit", code=-6), DriverRun(role).fault().call("poll").say("exit", code=-9)):
+        assert run.result().verdict == "unknown"
