@@ -13,7 +13,7 @@ _PURPOSES = {
     "Reading the history": "format field function only per-key",
     "What is checked": "pipeline key schema-registry expect input-ids output-ids verify allow recover-within strict "
     "must-survive must-stay-writable assume migration topics partitions model models level initial option engine",
-    "Faults": "schedule sweep case faults seed duration bug flaw control",
+    "Faults": "schedule sweep case never accept faults seed duration bug flaw control",
     "Many runs": "runs seeds first until-failure jobs dask branches guide resume resume-campaign keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers nodes combined first-broker-id profile kafka-version "
