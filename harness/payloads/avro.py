@@ -13,6 +13,9 @@ from fastavro.validation import ValidationError, validate
 
 from fencepost.harness.payloads.schemas import PayloadError, Schema
 
+#: The types that JSON writes without quotes.
+_PLAIN = ("int", "long", "float", "double", "boolean")
+
 
 class Parsed(NamedTuple):
     """A schema as fastavro has it, with its named types."""
@@ -86,7 +89,7 @@ def _converted(datum: Any, schema: Any, named: dict[str, Any]) -> Any:
                 return time.replace(tzinfo=time.tzinfo or UTC)
             case {"type": "bytes" | "fixed"}, str():
                 return datum.encode("latin-1")
-            case {"type": "int" | "long" | "float" | "double" | "boolean"}, str():
+            case {"type": kind}, str() if kind in _PLAIN:
                 return json.loads(datum.lower())
             case {"type": "string"}, int() if not isinstance(datum, bool):
                 return str(datum)
@@ -99,4 +102,6 @@ def _of_union(datum: Any, branches: list[Any], named: dict[str, Any]) -> Any:
         if isinstance(datum, dict) and list(datum) == [name]:
             return name, _converted(datum[name], branch, named)
     others = [one for one in branches if one != "null"]
+    if datum == "" and all(one in _PLAIN for one in others):  # an empty cell
+        return None
     return _converted(datum, others[0], named) if len(others) == 1 else datum

@@ -5,6 +5,7 @@ import csv
 import io
 import json
 import re
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -125,16 +126,19 @@ def _documents(text: str) -> Iterator[str]:
 
 def _rows(text: str) -> Iterator[str]:
     """Yield each row as an object of strings, with the names of the first line."""
-    reader = csv.reader(io.StringIO(text), delimiter=max(",;\t", key=next(_lines(text), "").count), strict=True)
+    text = re.sub(r"\Asep=.(?=\n)", "", text)  # Excel's hint
+    delimiter = max(",;\t", key=next(_lines(text), "").count)
+    reader = csv.reader(io.StringIO(text), delimiter=delimiter, skipinitialspace=True, strict=True)
     rows = (row for row in reader if "".join(row).strip())
     try:
         names = [name.strip() for name in next(rows, [])]
-        if len(set(names)) < len(names):
+        if any(number > 1 for name, number in Counter(names).items() if name):
             raise InputError("two columns have the same name; rename one in the first line")
         for row in rows:
-            if len(row) != len(names):
-                raise InputError(f"line {reader.line_num}: it must have {len(names)} fields, as the first line has")
-            yield json.dumps(dict(zip(names, row, strict=True)), ensure_ascii=False)
+            cells = list(zip(names, row, strict=False))
+            if len(row) != len(names) or any(cell and not name for name, cell in cells):
+                raise InputError(f"line {reader.line_num}: it does not fit the first line, which must name each column")
+            yield json.dumps({name: cell for name, cell in cells if name}, ensure_ascii=False)
     except csv.Error as error:
         raise InputError(f"line {reader.line_num}: it is not valid CSV ({error}); check its quotes") from None
 

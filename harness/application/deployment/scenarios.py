@@ -28,6 +28,7 @@ class Aim(NamedTuple):
     input: only fetches from this topic count.
     output: only writes to this topic count. It is empty if the work has no output in Kafka.
     dependency: only the calls to this one are hit.
+    only_calls: these calls are all of its work, as for an API that fills an outbox.
     """
 
     label: str = ""
@@ -37,9 +38,12 @@ class Aim(NamedTuple):
     input: str | None = None
     output: str | None = None
     dependency: str | None = None
+    only_calls: bool = False
 
     def narrowed(self, step: str) -> str:
         """Return a step of the application with the topic or the group that it is to concern."""
+        if step == "working" and self.only_calls:
+            return f"calling:{self.dependency}"
         if step == "working" and (self.input or self.output):
             step = "fetched" if self.input else "producing"
         subjects = {
@@ -298,7 +302,7 @@ def _has_passed_a_consumer(events: Sequence[Event]) -> bool:
     return False
 
 
-_CALLS_AT_WORK = "call a dependency after it has produced or fetched a record"
+_CALLS_AT_WORK = "call a dependency while it works"
 SCENARIOS = {
     "lost-ack": Scenario(
         "A write is appended, and its acknowledgement is lost.",

@@ -32,7 +32,7 @@ def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -
         return [Aimed(schedule._replace(aim=deployment.aim_at(deployment.services[0])))]
     aims = [aim for service in deployment.services for aim in _aims_of(service, deployment, profile)]
     if SCENARIOS[schedule.name].hits_dependency:
-        aims = [one for aim in aims for one in _for_each_dependency(aim, deployment)]
+        aims = [one for aim in aims for one in _for_each_dependency(aim, deployment, profile)]
     if label := schedule.aim.label:
         aims = _named(schedule, aims, deployment, profile)
     found = [
@@ -44,10 +44,11 @@ def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -
     return found
 
 
-def _for_each_dependency(aim: Aim, deployment: Deployment) -> Iterator[Aim]:
+def _for_each_dependency(aim: Aim, deployment: Deployment, profile: Profile) -> Iterator[Aim]:
+    only_calls = not profile.times_of(APPLICATION + aim.narrowed("working"), deployment.instances_of(aim))
     for one in deployment.dependencies:
         label = f"{aim.label}/{one.name}".lstrip("/") if deployment.dependencies[1:] else aim.label
-        yield aim._replace(label=label, dependency=one.name)
+        yield aim._replace(label=label, dependency=one.name, only_calls=only_calls)
 
 
 def _named(schedule: Schedule, aims: Sequence[Aim], deployment: Deployment, profile: Profile) -> list[Aim]:

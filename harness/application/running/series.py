@@ -104,6 +104,8 @@ class Reference:
             total = profile.times_of(
                 SCENARIOS[schedule.name].point(aim), deployment.instances_of(aim) if aim.label else ()
             )
+            if aim.only_calls:  # the first are those of its start
+                turn += 1
             number = 1 + int((turn - 1) * _STRIDE % 1 * _AIMED_SHARE * total)
             faults = [Occurrence(schedule.name, number, max(profile.timeouts_us, default=None), aim)]
         return self.run(schedule.name, seed, faults)._replace(instances=schedule.instances)

@@ -59,6 +59,7 @@ def records_of(content: str, number: int) -> list[tuple[bytes | None, bytes | No
         ('file = "s.json"', json.dumps(ORDERS, indent=2).encode("utf-16")),
         ('file = "s"', "\n".join(json.dumps(one, indent=2) for one in ORDERS).encode()),
         ('file = "s.CSV"', 'id;customer\nA-1;Zoë\nA-2;"a/b?c=""d""&e"\n;\n'.encode()),
+        ('file = "s.csv"', 'sep=,\nid, customer,\nA-1, Zoë,\nA-2, "a/b?c=""d""&e",'.encode()),
         ('command = "cat s"', LINES.encode()),
     ],
 )

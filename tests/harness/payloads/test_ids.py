@@ -41,6 +41,7 @@ def test_an_id_in_json(place: str, value: bytes | None, expected: bytes | None) 
     ("kind", "given", "expected"),
     [
         ("long", "7", "7"),
+        ({"type": "array", "items": ["null", "long"]}, ["", "7"], "[null, 7]"),
         ("bytes", "ab", "ab"),
         (["null", "string"], "a", "a"),
         (["null", "string", "int"], {"int": 7}, "7"),
