@@ -42,14 +42,17 @@ class DependencyCalls:
         """Deactivate a fault, and return it."""
         return self._active.pop(index)
 
-    def take(self, step: str, host: ApplicationHost, dependency: str, connection: int) -> None:
-        """Decide and record a step, given by the `f` of its event. A fault that it triggers can hit it."""
+    def take(self, step: str, host: ApplicationHost, dependency: str, connection: int, is_untried: bool) -> None:
+        """Decide and record a step, given by the `f` of its event. A fault that it triggers can hit it.
+
+        is_untried: a fault with `untried` may hit it too.
+        """
         cluster, probes = self._cluster, host.scheduler.probes
         if step in POINTS and probes is not None:
             for point in (POINTS[step], f"{POINTS[step]}:{dependency}"):
                 probes.reached(point, host.node_id, host.node_id, None)
             cluster.run_until(cluster.now_us)
-        fate = self.last_fate = self._fate(step, host, dependency)
+        fate = self.last_fate = self._fate(step, host, dependency, is_untried)
         value = {"instance": host.index, "connection": connection}
         if fate.is_cut:
             value["cut"] = True
@@ -57,9 +60,10 @@ class DependencyCalls:
             value["delay_us"] = fate.delay_us
         cluster.recorder.observe(cluster.now_us, step, host.node_id, dependency, value, None, None)
 
-    def _fate(self, step: str, host: ApplicationHost, dependency: str) -> Fate:
+    def _fate(self, step: str, host: ApplicationHost, dependency: str, is_untried: bool) -> Fate:
         def hitting(kind: str) -> list[CallFault]:
             active = [one for one in self._active.values() if one.fault.kind == kind]
+            active = [one for one in active if is_untried or not one.fault.untried]
             return [one for one in active if one.hits(host.node_id, dependency, step != DependencyConnect.F)]
 
         if not host.running:

@@ -198,9 +198,10 @@ class WireExecution(Execution):
                 )
         elif one.kind == Kind.EXITED:
             self._host(one.connection, self.cluster.brokers[0]).report_exit()
-        elif one.kind == Kind.DEPENDENCY:
+        elif one.kind in (Kind.DEPENDENCY, Kind.UNTRIED_ANSWER):
             step, instance, name = json.loads(one.data)
-            self.dependency_calls.take(step, self._host(instance, self.cluster.brokers[0]), name, one.connection)
+            host, is_untried = self._host(instance, self.cluster.brokers[0]), one.kind == Kind.UNTRIED_ANSWER
+            self.dependency_calls.take(step, host, name, one.connection, is_untried)
         elif one.kind == Kind.FAULTS:
             self._add_faults(self._checked(json.loads(one.data)))
         elif one.kind == Kind.END_FAULTS:

@@ -57,6 +57,8 @@ class Kind(IntEnum):
     EXITED = 11
     #: A step on a connection to a dependency, without its content: [the `f` of its event, instance, dependency].
     DEPENDENCY = 12
+    #: Like `DEPENDENCY`, for an answer like an earlier one, of which none was lost yet.
+    UNTRIED_ANSWER = 13
 
 
 _JSON_TYPES: dict[Kind, Any] = {
@@ -64,6 +66,7 @@ _JSON_TYPES: dict[Kind, Any] = {
     Kind.ADDRESS: [int, int, str, int],
     Kind.CLOCK: int,
     Kind.DEPENDENCY: [str, int, str],
+    Kind.UNTRIED_ANSWER: [str, int, str],
     Kind.IDENTITY: [str, bool],
 }
 

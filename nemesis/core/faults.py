@@ -127,6 +127,7 @@ class Fault:
     peers: Sequence[int] | None = None
     dependency: str | None = None
     call: int | None = None
+    untried: bool | None = None
 
     def __post_init__(
         self,

@@ -187,5 +187,11 @@ FIELDS: dict[str, Field] = {
         "the first call that it hits, counted from its beginning",
         (1,),
     ),
+    "untried": Field(
+        "true or false",
+        lambda value: isinstance(value, bool),
+        "hit only a kind of call that has come before, and has not lost an answer yet",
+        (False,),
+    ),
     "remains": Field("true", lambda value: value is True, "the fault lasts to the end of the run", (True,)),
 }

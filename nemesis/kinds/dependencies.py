@@ -4,6 +4,8 @@ Without `dependency` they hit all dependencies, and without a target all instanc
 is recorded when it first hits a call, and as skipped if it ends before that.
 """
 
+from typing import ClassVar
+
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 
@@ -47,7 +49,7 @@ class DependencyKind(Kind):
     plane = "dependency"
     has_target = False
     ignores = ("target",)
-    may = ("dependency", "call", "times")
+    may: ClassVar[tuple[str, ...]] = ("dependency", "call", "times")
     only_if_named = True
 
     def inject(self, injection: Injection) -> None:
@@ -99,4 +101,5 @@ class LoseAnswers(DependencyKind):
     """
 
     name = "lose-answers"
+    may = (*DependencyKind.may, "untried")
     description = "an answer of {dependency} to {nodes} was lost"

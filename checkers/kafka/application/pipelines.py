@@ -229,7 +229,9 @@ class Pipeline:
         where = "" if record is None else f", the first at offset {record.offset} of {record.send.sent.key}"
         firsts = [(name, self._inputs[name][0]) for name in names[:NAMED_RECORDS]]
         writers = (send.owner for each in self._reader.of_topics(self._sinks) for send in each.sends)
-        service = self._reader.facts.of_services(writers)
+        # With an outbox, another service than the writer has taken the request.
+        is_request = names[0] in (self._reader.facts.accepted_ids or ()) and not self._sources
+        service = "" if is_request else self._reader.facts.of_services(writers)
         subject = f"The pipeline{service} to {self._sink}" if self._sinks else "By --output-ids, the pipeline"
         return Damage(
             f"{subject} {verb} {count(len(names), 'record')} of {self._source}{how}{where}",

@@ -13,6 +13,7 @@ import threading
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
+from typing import NamedTuple
 
 from fencepost.harness.application.deployment.addresses import Address
 from fencepost.harness.application.processes.cluster_server import ClusterServer
@@ -28,6 +29,17 @@ _CONNECT_S = 10
 #: A lost answer is read until the server has been quiet for the first time, and at most for the second. A server may
 #: begin to answer before it is done, and a reset could make it give up.
 _QUIET_S, _LONGEST_ANSWER_S = 0.05, 5
+#: A call of this size has data of the application, so its exact size says nothing about what it does.
+_LONG_CALL_BYTES = 40
+
+
+class _Shape(NamedTuple):
+    """Tells a COMMIT from a BEGIN or an INSERT without their protocol. It stays in memory."""
+
+    dependency: str
+    instance: int
+    call_bytes: int
+    answer_bytes: int
 
 
 @dataclass(eq=False, slots=True)
@@ -35,12 +47,14 @@ class _Connection:
     """One connection of an instance.
 
     is_calling: it has sent a call, whose answer has not begun.
+    call_bytes: the size of that call, up to `_LONG_CALL_BYTES`.
     """
 
     dependency: str
     instance: int
     number: int
     is_calling: bool = False
+    call_bytes: int = 0
 
 
 class DependencyProxies:
@@ -56,6 +70,8 @@ class DependencyProxies:
         self._listeners: list[asyncio.Server] = []
         self._serving: set[asyncio.Task[None]] = set()
         self._waiting: set[_Connection] = set()
+        self._seen: set[_Shape] = set()
+        self._lost: set[_Shape] = set()
         self._loop = asyncio.SelectorEventLoop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="fencepost proxies", daemon=True)
         self._thread.start()
@@ -135,7 +151,7 @@ class DependencyProxies:
     ) -> None:
         while data := await calls.read(_READ_BYTES):
             if not connection.is_calling:
-                connection.is_calling = True
+                connection.is_calling, connection.call_bytes = True, min(len(data), _LONG_CALL_BYTES)
                 self._waiting.add(connection)
                 if self._fate(DependencyCall, connection).is_cut:
                     raise ConnectionResetError
@@ -148,8 +164,11 @@ class DependencyProxies:
     ) -> None:
         while data := await answers.read(_READ_BYTES):
             if connection.is_calling:
-                fate = self._fate(DependencyAnswer, connection)
+                shape = _Shape(connection.dependency, connection.instance, connection.call_bytes, len(data))
+                fate = self._fate(DependencyAnswer, connection, shape in self._seen and shape not in self._lost)
+                self._seen.add(shape)
                 if fate.is_cut:
+                    self._lost.add(shape)
                     await _discard(answers)
                     raise ConnectionResetError
                 await asyncio.sleep(fate.delay_us / 1_000_000)
@@ -160,11 +179,12 @@ class DependencyProxies:
         self._waiting.discard(connection)
         client.write_eof()
 
-    def _fate(self, step: type[DependencyStep], connection: _Connection) -> Fate:
+    def _fate(self, step: type[DependencyStep], connection: _Connection, is_untried: bool = False) -> Fate:
         with self._server.locked() as execution:
             if not execution.is_accepting:
                 return Fate(is_cut=True)
-            execution.take(Kind.DEPENDENCY, connection.number, [step.F, connection.instance, connection.dependency])
+            kind = Kind.UNTRIED_ANSWER if is_untried else Kind.DEPENDENCY
+            execution.take(kind, connection.number, [step.F, connection.instance, connection.dependency])
             return execution.dependency_calls.last_fate
 
 

@@ -14,8 +14,8 @@ Faults = list[dict[str, Any]]
 _LONGEST, _LONGEST_US = "3m", 180_000_000
 #: The longest of the usual defaults, that of transaction.timeout.ms; and by how much an outage exceeds a timeout.
 _USUAL_TIMEOUT_US, _BEYOND_TIMEOUT_US = 60_000_000, 5_000_000
-#: A short transaction has at most so many calls: BEGIN, two statements and COMMIT.
-_TRANSACTION_CALLS = 4
+#: Enough for a login, BEGIN, two statements and COMMIT.
+_KINDS_OF_CALL = 8
 
 
 class Aim(NamedTuple):
@@ -270,11 +270,11 @@ def _from_next_call(kind: str, layout: Layout, duration: str, **fields: Any) -> 
 
 
 def _lost_answers(layout: Layout) -> Faults:
-    """The proxy cannot tell which call commits, so each loss hits a later one. Only the first must happen."""
-    faults: Faults = []
-    for call in range(1, _TRANSACTION_CALLS + 1):
-        fault = _of_calls("lose-answers", layout, _LONGEST, name=f"{layout.prefix}{call}", call=call, times=1)
-        faults.append(fault | _after(faults[-1]["name"], "ended", "3s") | {"draws": call} if faults else fault)
+    """The proxy cannot tell which call commits, so each loss hits another kind of call. Only the first must happen."""
+    faults = [_of_calls("lose-answers", layout, _LONGEST, name=f"{layout.prefix}0", times=1)]
+    for place in range(1, _KINDS_OF_CALL):
+        own = {"name": f"{layout.prefix}{place}", "untried": True, "draws": place}
+        faults.append(faults[0] | own | _after(faults[-1]["name"], "ended", "2s"))
     return faults
 
 
@@ -412,7 +412,7 @@ SCENARIOS = {
         hits_dependency=True,
     ),
     "lost-answer": Scenario(
-        "A call to a dependency takes effect, and its answer is lost; up to four times.",
+        "A call to a dependency takes effect, and its answer is lost; once for each kind of call.",
         _CALLS_AT_WORK,
         _lost_answers,
         hits_dependency=True,

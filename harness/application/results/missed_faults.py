@@ -90,10 +90,11 @@ def idle_service_notes(execution: WireExecution, course: Course) -> list[str]:
     active = {
         services[one.instance].name for one in events if isinstance(one, AppRequest) and one.client_id != OWN_CLIENT_ID
     }
+    served = {endpoint.service for endpoint in course.deployment.endpoints}
     return [
         f"service {service.name} neither read nor wrote, so it was not tested"
         for service in course.deployment.services
-        if active and service.name not in active
+        if active and service.name not in active | served
     ]
 
 

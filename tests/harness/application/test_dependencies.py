@@ -86,6 +86,12 @@ def test_a_fault_hits_its_calls_and_replays(
     assert replay.recorder.events == list(cluster.result().events)
 
 
+def test_each_kind_of_call_that_recurs_loses_one_answer(cluster: LiveCluster) -> None:
+    cluster.inject("lose-answers untried=true")
+    calls = ["login", "begin!", "a" * 50, "begin!", "b" * 60, "begin!", "c" * 70]
+    assert [place for place, call in enumerate(calls) if not is_answered(cluster, call)] == [3, 4]
+
+
 def test_a_fault_spares_other_instances_and_ends(cluster: LiveCluster) -> None:
     cluster.inject(f"refuse-calls db on node {cluster.server.execution.hosts[1].node_id}")
     assert [is_answered(cluster, "a", instance=number) for number in (0, 1)] == [True, False]
