@@ -306,7 +306,7 @@ def typed_options(names: Collection[str]) -> str:
 
 
 def typed_command() -> str:
-    """Return the current command as the user gave it, without the passwords of --user and --client-property."""
+    """Return the current command as the user gave it, without the secrets that its options have."""
     words, context = sys.argv[1:], click.get_current_context(silent=True)
     if context and context.params.get("client_property"):
         from fencepost.harness.client.driver import secrets_in
@@ -314,6 +314,10 @@ def typed_command() -> str:
         for name, _, value in (text.partition("=") for text in context.params["client_property"]):
             if secrets_in({name: value}):
                 words = [word.replace(f"{name}={value}", f"{name}=***") for word in words]
+    if context and (url := context.params.get("schema_registry")):
+        from fencepost.harness.application.deployment.addresses import shown_url
+
+        words = [word.replace(url, shown_url(url)) for word in words]
     if users := context and context.params.get(USER.name):
         words = users.hidden_in(words)
     return shlex.join(["fencepost", *words])

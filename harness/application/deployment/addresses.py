@@ -94,6 +94,13 @@ def expanded_url(text: str) -> str:
     return VARIABLE.sub(value_of, text)
 
 
+def shown_url(text: str) -> str:
+    """Return a URL as it was written, with stars for the secrets that are not in variables. Raises InputError."""
+    for secret in sorted(filter(None, read_address(expanded_url(text)).secrets), key=len, reverse=True):
+        text = text.replace(secret, "***")
+    return text
+
+
 def url_text(value: str) -> str:
     """Return a value in which nothing has a meaning for a URL."""
     return value.replace(".", "%2E") if value in (".", "..") else quote(value, safe="", errors="replace")

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
+import click
 import pytest
 from confluent_kafka.schema_registry import (
     Schema,
@@ -26,6 +27,7 @@ from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.http_requests import Request, read_url, response_to
 from fencepost.harness.application.deployment.topic_schemas import read_schemas
 from fencepost.harness.application.registry.client import Registry
+from fencepost.harness.cli.options import typed_command
 from fencepost.harness.payloads.ids import read_place
 from fencepost.harness.payloads.schemas import KnownSchemas
 from fencepost.harness.wire.execution import WireExecution
@@ -175,3 +177,11 @@ def test_a_record_that_cannot_be_decoded_is_named_and_not_checked(bad: bytes | N
 def test_a_wrong_place_is_refused(key: object, words: str) -> None:
     with pytest.raises(InputError, match=words):
         describe({**PIPELINE, "key": key})
+
+
+def test_a_repeated_command_lacks_the_secrets_of_the_registry(monkeypatch: pytest.MonkeyPatch) -> None:
+    url = "http://me:sesame@localhost:8081?token=open"
+    monkeypatch.setattr("sys.argv", ["fencepost", "exec", f"--schema-registry={url}"])
+    with click.Context(click.Command("exec")) as context:
+        context.params["schema_registry"] = url
+        assert typed_command() == "fencepost exec '--schema-registry=http://me:***@localhost:8081?token=***'"
