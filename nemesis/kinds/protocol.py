@@ -64,13 +64,14 @@ class Fail(ProtocolKind):
     """The brokers answer each `request` with `error`. The request has no effect, unless it is `applied`.
 
     That is the default for an error that Kafka returns only afterwards, such as NOT_ENOUGH_REPLICAS_AFTER_APPEND.
+    With `delay_us`, each error comes that late.
 
     Stands for: a passing condition in a broker, such as a shrunken ISR or a coordinator that loads.
     """
 
     name = "fail"
     needs = ("request", "error")
-    may = ("times", "applied", "realistic", "subject", "peers")
+    may = ("times", "applied", "realistic", "subject", "peers", "delay_us")
     unmet = "no {request} came that could get the error"
     description = "{nodes} answered {request} with {error}"
 

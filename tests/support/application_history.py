@@ -101,7 +101,14 @@ class Run:
         return self.ask("app-end-transaction", "t", type_, producer=[7, 0], commit=commit)
 
     def fetch(self, offset: int = 0, of: str = "in-0", connection: int = 1) -> "Run":
-        return self.ask("app-fetch", of, connection=connection, offset=offset, batches=[["b0", 0, self.ends[of]]])
+        return self.ask(
+            "app-fetch",
+            of,
+            connection=connection,
+            offset=offset,
+            read_committed=False,
+            batches=[["b0", 0, self.ends[of]]],
+        )
 
     def join(self, *partitions: str) -> "Run":
         self.ask("app-join", "g", topics=["in"], session_timeout_ms=6000, rebalance_timeout_ms=14_000)

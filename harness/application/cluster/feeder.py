@@ -85,6 +85,8 @@ class Feeder:
                 end_us = max(fed_us, self._least_us - _AFTER_RECOVERY_US, self._least_us // 2)
             fed_us = due_us if end_us is None else min(due_us, end_us)
             held_us += due_us - fed_us
+            if fed_us == before_us:
+                continue
             for place, feed in enumerate(self._feeds, 1):
                 try:
                     self._write(feed, range(place * ID_STEP + feed.due(before_us), place * ID_STEP + feed.due(fed_us)))

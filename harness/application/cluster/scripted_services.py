@@ -2,9 +2,10 @@
 
 import math
 from collections.abc import Callable, Sequence
+from itertools import accumulate, pairwise
 
 from fencepost.harness.application.cluster import injection
-from fencepost.harness.application.cluster.feeder import Feeder
+from fencepost.harness.application.cluster.feeder import Feeder, least_us
 from fencepost.harness.application.cluster.services import RunningServices
 from fencepost.harness.application.cluster.unusual_input import UnusualWriter
 from fencepost.harness.application.cluster.watch import Status
@@ -15,7 +16,7 @@ from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.moves import Moves
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.histories.vocabulary import AppFetch, AppJoin
+from fencepost.histories.vocabulary import AppCommit, AppFetch, AppJoin
 
 #: How many times faster than its rate a feed writes.
 _SPEEDS = {Action.FEED: 1.0, Action.RUSH: 5.0, Action.BURST: math.inf}
@@ -23,6 +24,22 @@ _SPEEDS = {Action.FEED: 1.0, Action.RUSH: 5.0, Action.BURST: math.inf}
 _PATIENCE_US = 70_000_000
 #: The longest wait for the groups to move on after the faults. Some commit again only after the next record.
 _RECOVERY_US = 5_000_000
+#: Input that is allowed this long before a periodic commit is fetched by then.
+_LEAD_US = 300_000
+#: A script's amounts are for this rate. A slower feed gets up to so many times more, to reach each partition.
+_USUAL_PER_SECOND, _MOST_STRETCH = 10, 5
+
+
+def fitted(steps: Sequence[Step], course: Course) -> list[Step]:
+    """Return the steps with the amount of input that the run has. A baseline needs the same in each run."""
+    own_us, feeds = sum(step.amount_us for step in steps), course.feeds
+    if not own_us:
+        return list(steps)
+    stretch = min(_MOST_STRETCH, max(1, _USUAL_PER_SECOND / min(feed.per_second for feed in feeds)))
+    is_fixed = course.expected.needs_baseline or not all(feed.repeats for feed in feeds)
+    total_us = course.deployment.duration_us or (least_us(feeds) if is_fixed else round(own_us * stretch))
+    marks_us = [done_us * total_us // own_us for done_us in accumulate((one.amount_us for one in steps), initial=0)]
+    return [step._replace(amount_us=end - start) for step, (start, end) in zip(steps, pairwise(marks_us), strict=True)]
 
 
 class _PacedFeeder(Feeder):
@@ -52,12 +69,13 @@ class ScriptedServices(RunningServices):
 
     def __init__(self, server: ClusterServer, course: Course, watch: ProgressListener, script: Script) -> None:
         super().__init__(server, course, watch)
-        self._script = script
+        self._script = script._replace(steps=fitted(script.steps, course))
         self._own = course.deployment.numbers_of(script.service)
         self._moves = Moves(self._own)
         #: How many events it has read, and how many moves there were before the last step that can cause one.
         self._events, self._earlier_moves = course.first_event, 0
         self._has_fetched = self._has_joined = False
+        self._committed_us = 0
         course.is_seeded = True
 
     def start(self, supervise: Callable[[Command, Sequence[int]], Supervisor]) -> bool:
@@ -82,8 +100,9 @@ class ScriptedServices(RunningServices):
             case Action.AWAIT_WORK:
                 return self._until(lambda _: self._has_fetched, _PATIENCE_US)
             case Action.DRAIN:
-                began_us = self._now_us
-                return self._until(lambda status: status.is_drained and status.time_us > began_us)
+                return self._drain()
+            case Action.AWAIT_TIMER:
+                self._server.sleep((self._committed_us - _LEAD_US - self._now_us) % step.period_us / 1_000_000)
             case Action.SETTLE:
                 return self._settle()
             case Action.AWAIT_MOVE:
@@ -110,6 +129,12 @@ class ScriptedServices(RunningServices):
         feeder.allow(step.amount_us, _SPEEDS[step.action])
         return self._until(lambda _: feeder.is_waiting) and feeder.failure is None
 
+    def _drain(self) -> bool:
+        if not self._until(lambda _: self._sender is None or self._sender.is_idle):
+            return False
+        began_us = self._now_us
+        return self._until(lambda status: status.is_drained and status.time_us > began_us)
+
     def _disturb(self, step: Step) -> None:
         self._read_events()
         self._earlier_moves = len(self._moves.found)
@@ -130,6 +155,10 @@ class ScriptedServices(RunningServices):
             return False
         if self._progress.status().awaits_fault:
             self._server.end_faults()
+        if (sender := self._sender) is not None and not self._until(
+            lambda _: sender.closed_address() is None, _PATIENCE_US
+        ):
+            return False
         return self._until(lambda status: status.is_back, _RECOVERY_US)
 
     def _until(self, is_done: Callable[[Status], bool], patience_us: int | None = None) -> bool:
@@ -144,7 +173,7 @@ class ScriptedServices(RunningServices):
             waited_us = status.time_us - max(began_us, self._progress.healed_us)
             return is_done(status) or (patience_us is not None and waited_us > min(patience_us, status.limit_us // 2))
 
-        limit_us = self._deployment.timeout_us + (self._deployment.duration_us or 0)
+        limit_us = self._deployment.timeout_us + sum(step.amount_us for step in self._script.steps)
         return self._wait(is_over, limit_us, self._late("caught up"))
 
     def _read_events(self) -> None:
@@ -152,6 +181,8 @@ class ScriptedServices(RunningServices):
         self._events += len(events)
         for event in events:
             self._moves.feed(event)
+            if isinstance(event, AppCommit) and event.instance in self._own:
+                self._committed_us = event.time_us
             self._has_fetched |= isinstance(event, AppFetch) and event.instance in self._own
             self._has_joined |= isinstance(event, AppJoin) and event.instance == self._own[-1]
 

@@ -31,6 +31,8 @@ _PATIENCE_US = 8_000_000
 _ENDLESS_US = 3_600_000_000
 #: The watch takes at most this share of the time.
 _SHARE = 0.1
+#: While a fault has long to go, nothing can be decided. Where waits are skipped, the looks would be most of the cost.
+_DURING_FAULT_S = 3
 #: In virtual time it looks after this long, and later for each event of the history.
 _VIRTUAL_S, _EVENT_S = 0.9, 0.0001
 #: If only a stall could end the run, it looks so many times less often.
@@ -103,6 +105,8 @@ class ProgressWatch:
             self._status = self._assess(progress, group, has_all_logs, next_fault_us)
             # In virtual time, when it looks must not depend on the machine.
             real_s = (self._server.monotonic_s() - began_s) / _SHARE
+            if self._course.is_seeded and self.healed_us > now_us + _PATIENCE_US:
+                real_s = max(real_s, _DURING_FAULT_S)
             is_awaited = self._course.must_catch_up or self._course.deployment.runs_until_stopped
             virtual_s = (_VIRTUAL_S + self._events * _EVENT_S) * (1 if is_awaited else _RARER)
             self._next_s = began_s + (real_s if self._server.is_real_time else virtual_s)

@@ -27,6 +27,8 @@ class Action(StrEnum):
     AWAIT_WORK = "await-work"
     #: Wait until the groups have committed all input so far.
     DRAIN = "drain"
+    #: Wait until just before the next commit of a service that commits every `period_us`.
+    AWAIT_TIMER = "await-timer"
     #: Add `faults`.
     INJECT = "inject"
     #: Wait until the faults have come and gone.
@@ -47,6 +49,7 @@ class Step(NamedTuple):
     action: Action
     amount_us: int = 0
     faults: Sequence[Any] = ()
+    period_us: int = 0
 
 
 class Restart(StrEnum):
@@ -92,5 +95,8 @@ class Script(NamedTuple):
 def script_from_json(data: Sequence[Any]) -> Script:
     """Return a script that JSON has turned into lists. Raises TypeError or ValueError for other data."""
     steps, service, restart, unusual, topic = data
-    read = [Step(Action(action), int(amount_us), faults_from_json(faults)) for action, amount_us, faults in steps]
+    read = [
+        Step(Action(action), int(amount_us), faults_from_json(faults), *map(int, rest))
+        for action, amount_us, faults, *rest in steps
+    ]
     return Script(read, str(service), Restart(restart), unusual and Unusual(unusual), str(topic))

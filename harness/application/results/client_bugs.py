@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from fencepost.checkers.kafka.application import rules
 from fencepost.checkers.kafka.application.known_bugs import Suspect
+from fencepost.harness.wire.broker.api import OF_COORDINATOR
 from fencepost.harness.wire.broker.census import Tallies, Tally
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE, Event
@@ -77,13 +78,24 @@ def _has_sequence_gap(bug: Suspect, traffic: _Traffic) -> Suspect:
     return bug._replace(subjects=traffic.work) if has_gap else bug
 
 
+def _keeps_failed_heartbeat(bug: Suspect, traffic: _Traffic) -> Suspect:
+    groups = [
+        group
+        for group, tally in traffic.of("Heartbeat").items()
+        if tally.response is not None
+        and tally.response["error_code"] == errors.GROUP_AUTHORIZATION_FAILED
+        and traffic.is_last(tally, "JoinGroup")
+    ]
+    return bug._replace(subjects=groups)
+
+
 def _drops_offset_fetch(bug: Suspect, traffic: _Traffic) -> Suspect:
     groups = [
         group["group_id"]
         for tally in traffic.of("OffsetFetch").values()
         if tally.response is not None and traffic.is_last(tally)
         for group in tally.response["groups"]
-        if group["error_code"] == errors.NOT_COORDINATOR
+        if group["error_code"] in OF_COORDINATOR
     ]
     return bug._replace(subjects=groups)
 
@@ -126,6 +138,13 @@ _SIGNS: dict[Suspect, Callable[[Suspect, _Traffic], Suspect]] = {
         _STALLS,
     ): _has_sequence_gap,
     Suspect(
+        "aiokafka-heartbeat",
+        "aiokafka",
+        "raises the error of one heartbeat at each later poll",
+        "Exit after GroupAuthorizationFailedError",
+        (rules.CONSUMER_PROGRESS.name,),
+    ): _keeps_failed_heartbeat,
+    Suspect(
         "kafka-python-transaction",
         "kafka-python",
         "forgets a transactional request while it looks for the coordinator",
@@ -135,7 +154,7 @@ _SIGNS: dict[Suspect, Callable[[Suspect, _Traffic], Suspect]] = {
     Suspect(
         "librdkafka-offset-fetch",
         "librdkafka",
-        "does not repeat an OffsetFetch that got NOT_COORDINATOR",
+        "never fetches once an OffsetFetch has failed",
         _WATCHDOG,
         (rules.CONSUMER_PROGRESS.name,),
     ): _drops_offset_fetch,

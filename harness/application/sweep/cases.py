@@ -101,6 +101,7 @@ class Case:
         return self.cell if self.under is None else f"{self.cell}{UNDER}{self.under.cell}"
 
     def matches(self, pattern: str) -> bool:
-        """Return whether a text of `--case` names it: whole parts of its cell, perhaps with wildcards."""
-        wanted, cell = pattern.rpartition(UNDER)[0] or pattern, f"/{self.cell}/"
-        return pattern in (self.name, self.cell) or fnmatchcase(cell, f"*/{wanted}[/:]*")
+        """Return whether a text of `--case` names it. Each part must be one of its cell, perhaps with wildcards."""
+        parts = [*self.cell.split("/"), *self.row.title.split(":")]
+        wanted = (pattern.rpartition(UNDER)[0] or pattern).split("/")
+        return pattern in (self.name, self.cell) or all(any(fnmatchcase(part, one) for part in parts) for one in wanted)

@@ -11,7 +11,7 @@ from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import Reference
-from fencepost.harness.application.sweep import other_cases, request_cases, scripts
+from fencepost.harness.application.sweep import call_cases, other_cases, request_cases, scripts
 from fencepost.harness.application.sweep.cases import Case
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.other_cases import Never
@@ -23,7 +23,7 @@ def watching_script(deployment: Deployment) -> Script | None:
     """Return the script of the run without faults."""
     if not deployment.feeds:
         return None
-    return Script(scripts.fitted(scripts.around(), deployment), deployment.services[0].name)
+    return Script(scripts.around(), deployment.services[0].name)
 
 
 class Planner:
@@ -46,6 +46,7 @@ class Planner:
             for request in self.requests:
                 if request.service == name and self._is_at_work(request):
                     yield from request_cases.at_work(target, request)
+            yield from call_cases.of_calls(target)
             yield from (case for case in self.restarts if case.row.service == name)
             yield from other_cases.moves(target)
             yield from other_cases.unusual_input(target, self._never)
@@ -74,6 +75,9 @@ class Planner:
             limits.append("unusual input, new partitions and idle rebalances (they need a --feed)")
         elif deployment.feeds and self._plan.needs_baseline:
             limits.append("new partitions, and the output after a bad or repeated record (they have no baseline)")
+        read = {topic for target in self._targets.values() for group in target.profile.groups for topic in group.topics}
+        if deployment.feeds and (unfed := sorted(read.difference(deployment.fed))):
+            limits.append(f"unusual input in {', '.join(unfed)} (no feed writes there)")
         if not all(target.keeps_position for target in self._targets.values()):
             limits.append("kills and stops of a program that commits no offsets (they need a --pipeline)")
         if self._never:

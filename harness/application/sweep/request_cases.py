@@ -21,6 +21,8 @@ WORK = {
 }
 #: The longest default of delivery.timeout.ms, which is librdkafka's. No request shows that setting.
 _DELIVERY_US = 300_000_000
+#: Some clients retry without a pause. Lasting errors come so late that a connection gets at most this many.
+_MOST_RETRIES = 300
 #: A fault hits one of so many occurrences, if the step has many more.
 _OCCURRENCES = 4
 
@@ -33,11 +35,15 @@ def at_work(target: Target, request: Request) -> Iterator[Case]:
     is_frequent = is_work and request.title != "Fetch" and request.times >= 3 * _OCCURRENCES
     # By default it is the second, which is in the middle of a batch of input.
     occurrence = 1 + target.seed % _OCCURRENCES if is_frequent else 1
+    may_be_timed = request.title == "OffsetCommit" and bool(target.deployment.feeds)
+    period_us = target.commit_period_us(request.subject) if may_be_timed else None
     for blow in _blows(target, request, target.hosts()):
         instances = blow.instances if is_work else 1
         run, fallback = (
-            target.run_at_work([_aimed(blow, target.hosts(instances), number)], instances) for number in (occurrence, 1)
+            target.run_at_work([blow.aimed(target.hosts(instances), number)], instances) for number in (occurrence, 1)
         )
+        if period_us and blow.area is Area.RESTART:
+            run = target.run(scripts.before_timer([blow.aimed(target.hosts())], period_us))
         case = replace(_case(request, blow, run), fallback=fallback)
         yield replace(case, likelihood=blow.likelihood, is_required=True) if is_work else case
 
@@ -45,14 +51,14 @@ def at_work(target: Target, request: Request) -> Iterator[Case]:
 def at_start(target: Target, request: Request) -> Iterator[Case]:
     """Yield the cases of a request that the service sends only when it first starts."""
     for blow in _blows(target, request, target.hosts()):
-        yield _case(request, blow, target.run(scripts.around(), [_aimed(blow, target.hosts())]))
+        yield _case(request, blow, target.run(scripts.around(), [blow.aimed(target.hosts())]))
 
 
 def under(target: Target, request: Request, cause: Case) -> Iterator[Case]:
     """Yield the cases of a request that the service has sent because of another case."""
     hosts = target.hosts(cause.run.instances)
     for blow in _blows(target, request, hosts):
-        case = _case(request, blow, _with_fault(cause.run, _aimed(blow, hosts)))
+        case = _case(request, blow, _with_fault(cause.run, blow.aimed(hosts)))
         yield replace(case, what=f"{cause.what}, and then {blow.what}", under=cause)
 
 
@@ -71,10 +77,6 @@ def _case(request: Request, blow: Blow, run: Run) -> Case:
     return Case(row=row, column=blow.column, what=blow.what, area=blow.area, run=run, likelihood=Likelihood.LOW)
 
 
-def _aimed(blow: Blow, hosts: Sequence[int], occurrence: int = 1) -> Fault:
-    return blow.fault | {"at_point": {"point": blow.point, "peers": list(hosts), "count": occurrence}}
-
-
 def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[Blow]:
     before, answered = f"{SENDING}:{request.name}", f"{ANSWERED}:{request.name}"
     # Most responses to Fetch are empty.
@@ -91,7 +93,7 @@ def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[B
         )
         yield Blow(f"{heading}-once", f"{what} once", area, once, before, likelihood)
         time_us = max(long_us, _DELIVERY_US + BEYOND_US) if is_retried and request.title == "Produce" else long_us
-        lasting = fault | {"duration_us": time_us}
+        lasting = fault | {"duration_us": time_us, "delay_us": time_us // _MOST_RETRIES}
         yield Blow(f"{heading}-long", f"{what} for {rough_duration(time_us)}", area, lasting, before)
     if request.is_answered:
         reset = {"kind": "reset", "target": "here", "others": "clients"}

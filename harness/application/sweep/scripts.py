@@ -5,16 +5,11 @@ last of the input comes after the recovery.
 """
 
 from collections.abc import Sequence
-from itertools import accumulate, pairwise
 from typing import Any
 
-from fencepost.harness.application.cluster.feeder import FEED_US
-from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.script import Action, Step
 
 _SECOND_US = 1_000_000
-#: The amounts are for this rate. A slower feed gets up to so many times more, so that it reaches each partition.
-_USUAL_PER_SECOND, _MOST_STRETCH = 10, 5
 
 _DRAIN, _SETTLE, _JOIN, _AWAIT_MOVE = map(Step, (Action.DRAIN, Action.SETTLE, Action.JOIN, Action.AWAIT_MOVE))
 _BATCH = Step(Action.BURST, 2 * _SECOND_US)
@@ -30,6 +25,12 @@ _FLOOD = Step(Action.RUSH, 15 * _SECOND_US)
 def around(faults: Sequence[Any] = ()) -> list[Step]:
     """Return the steps for faults that hit a service at work."""
     return [*_WARM_UP, Step(Action.INJECT, faults=faults), _BATCH, _STEADY, _SETTLE, _TAIL]
+
+
+def before_timer(faults: Sequence[Any], period_us: int) -> list[Step]:
+    """Return the steps for faults at a periodic commit, which is to come in the middle of a large batch."""
+    timer = Step(Action.AWAIT_TIMER, period_us=period_us)
+    return [*_WARM_UP, timer, Step(Action.INJECT, faults=faults), _PILE, _TAIL, _SETTLE, _TAIL]
 
 
 def behind(faults: Sequence[Any]) -> list[Step]:
@@ -61,14 +62,3 @@ def growing(has_backlog: bool, faults: Sequence[Any]) -> list[Step]:
     """Return the steps for a new partition, which gets records before the service knows it, or only afterwards."""
     early = [_STEADY] if has_backlog else []
     return [*_WARM_UP, Step(Action.INJECT, faults=faults), *early, _AWAIT_MOVE, Step(Action.HEAL), _STEADY]
-
-
-def fitted(steps: Sequence[Step], deployment: Deployment) -> list[Step]:
-    """Return the steps with the amount of input that the deployment has. A baseline needs the same in each run."""
-    own_us = sum(step.amount_us for step in steps)
-    if not own_us:
-        return list(steps)
-    stretch = min(_MOST_STRETCH, max(1, _USUAL_PER_SECOND / min(feed.per_second for feed in deployment.feeds)))
-    total_us = deployment.duration_us or (FEED_US if deployment.expected.needs_baseline else round(own_us * stretch))
-    marks_us = [done_us * total_us // own_us for done_us in accumulate((one.amount_us for one in steps), initial=0)]
-    return [step._replace(amount_us=end - start) for step, (start, end) in zip(steps, pairwise(marks_us), strict=True)]

@@ -2,6 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
+from statistics import median_low
 from typing import Any, NamedTuple
 
 from fencepost.checkers.kafka.application.facts import Facts
@@ -13,9 +15,10 @@ from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood
+from fencepost.harness.application.sweep.reach import work_in
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import INVOKE
-from fencepost.histories.vocabulary import AppInitProducer, AppJoin
+from fencepost.histories.vocabulary import AppCommit, AppInitProducer, AppJoin
 from fencepost.nemesis.core.events import APPLICATION, EXITED
 
 Fault = dict[str, Any]
@@ -25,6 +28,8 @@ _API_TIMEOUT_US = 60_000_000
 _SESSION_US = 45_000_000
 #: The maximum of transaction.timeout.ms. Some clients send a timeout that stands for "never".
 _MOST_TIMEOUT_US = 900_000_000
+#: More frequent commits come during a batch of input by themselves.
+_LEAST_PERIOD_US = 400_000
 BEYOND_US = 5_000_000
 
 
@@ -43,6 +48,10 @@ class Blow(NamedTuple):
     point: str
     likelihood: Likelihood = Likelihood.MEDIUM
     instances: int = 1
+
+    def aimed(self, hosts: Sequence[int], occurrence: int = 1) -> Fault:
+        """Return its fault with the trigger: these hosts reach its point for that time."""
+        return self.fault | {"at_point": {"point": self.point, "peers": list(hosts), "count": occurrence}}
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +105,13 @@ class Target:
                 found_us.append(1000 * timeout_ms if timeout_ms else _SESSION_US)
         return min(_MOST_TIMEOUT_US, max(found_us, default=_SESSION_US)) + BEYOND_US
 
+    def commit_period_us(self, group: str) -> int | None:
+        """Return the time between the commits of a group if a timer seems to make them, as with auto-commit."""
+        commits = [one for one in work_in(self.watched) if isinstance(one, AppCommit) and one.key == group]
+        times_us = [one.time_us for one in commits if one.type == INVOKE and one.instance == commits[0].instance]
+        period_us = median_low([after - before for before, after in pairwise(times_us)] or [0])
+        return period_us if period_us >= _LEAST_PERIOD_US else None
+
     def hosts(self, instances: int = 1) -> list[int]:
         """Return the nodes of its instances in a run that has at least so many."""
         first = Facts.of(self.watched.run.header).hosts[0]
@@ -107,7 +123,7 @@ class Target:
         faults: those that are there from its start.
         """
         restart = Restart.ALWAYS if self.watched.course.was_stopped else Restart.ON_FAILURE
-        script = Script(scripts.fitted(steps, self.deployment), self.name, restart)
+        script = Script(steps, self.name, restart)
         return self.reference.run("sweep", self.seed, faults)._replace(
             script=script, instances=instances, is_quiet=True
         )

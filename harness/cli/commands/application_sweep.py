@@ -12,6 +12,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.harness.application.deployment.unusual import read_never
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results import summary
+from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.running.campaign import ApplicationSubject
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import ScheduleRunner
@@ -116,6 +117,7 @@ def _print(grid: Grid, conclusion: Conclusion, page: Path | None, verbose: bool)
         output.add_tolerated(screen, verdict, (loss for outcome in grid.outcomes for loss in outcome.excused))
         resumed = f"; {count(grid.resumed, 'case')} resumed" if grid.resumed else ""
         screen.listed("checked", [f"{summary.totals_words(about)}, in {clock(grid.elapsed_s)}{resumed}"], Rank.RUN)
+        add_durations(screen, about)
     screen.listed("cases", [f"{one.case.name}: {one.state.words}" for one in grid.cells], Rank.VERBOSE)
     if page is not None:
         screen.path("page", page)

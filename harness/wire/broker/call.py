@@ -179,6 +179,12 @@ class Call:
     def respond(self, **values: Any) -> None:
         """Send the response; see `codec.writer`. Raises LookupError for a field that no version has."""
         check_fields(self.frame.api.name, values)
+        if self._failure is not None and (delay_us := self._failure.cause.fault.delay_us):
+            self.node.schedule(delay_us, self.run, Call._send, values)
+        else:
+            self._send(values)
+
+    def _send(self, values: dict[str, Any]) -> None:
         self.reply.push(RESPONSE_FRAMES[self.frame.api.key](self.frame, self._with_faults(values)))
         self.frame.session.active_us = self.node.now_us
         for name, subjects in self.points.items():

@@ -149,6 +149,14 @@ def test_each_declared_case_is_a_fault_and_a_request_gets_those_that_fit_it() ->
     cluster.execution.inject([case.fault() | {"at": "0s", "duration": "1s"} for case in declared])
 
 
+def test_an_error_can_come_late() -> None:
+    connection = one_broker("fail Produce with NOT_ENOUGH_REPLICAS delay=300ms").connect()
+    connection.send(request_frame("produce", 11, **produced(("orders", None), batch())))
+    with pytest.raises(TimeoutError):
+        connection.receive(250_000)
+    assert "NOT_ENOUGH_REPLICAS" in str(response_data("produce", 11, connection.receive(100_000)))
+
+
 def test_a_partition_is_added() -> None:
     cluster = one_broker("add-partition topic=orders for 1s")
     cluster.run_for(1_000_000)

@@ -1,0 +1,71 @@
+"""The cases of the calls to a dependency. The proxy cannot read them, so they go by their place in a piece of work."""
+
+import math
+from collections.abc import Iterator
+
+from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.reach import work_in
+from fencepost.harness.application.sweep.target import Blow, Target
+from fencepost.histories.durations import rough_duration
+from fencepost.histories.event import INVOKE
+from fencepost.histories.vocabulary import AppFetch, DependencyCall
+from fencepost.nemesis.core.events import CALLED, CALLING
+from fencepost.nemesis.kinds.dependencies import LoseAnswers, RefuseCalls, SlowCalls
+
+#: So many of the first calls are hit, if a record takes more.
+_MOST_CALLS = 8
+
+
+def of_calls(target: Target) -> Iterator[Case]:
+    """Yield the cases of each dependency that the service calls at work."""
+    for name in target.profile.dependencies:
+        for place, occurrence in _occurrences(target, name).items():
+            for blow in _blows(target, name, f"call {place} to {name}"):
+                yield Case(
+                    row=Row(target.name, f"{name}:call-{place}", has_columns=True),
+                    column=blow.column,
+                    what=blow.what,
+                    area=blow.area,
+                    run=target.run_at_work([blow.aimed(target.hosts(blow.instances), occurrence)], blow.instances),
+                    likelihood=blow.likelihood,
+                    is_required=place == "1",
+                )
+
+
+def _occurrences(target: Target, dependency: str) -> dict[str, int]:
+    """Return the calls for the first record, and the last before a write or a commit, which may end a transaction."""
+    watched, own = target.watched, target.deployment.numbers_of(target.name)
+    since_us = watched.course.disturbed_us or 0
+    every = [
+        one
+        for one in watched.events
+        if isinstance(one, DependencyCall) and one.key == dependency and one.instance in own
+    ]
+    work = [one for one in work_in(watched) if one.instance in own and one.time_us >= since_us]
+    counted = [one for one in every if one.time_us >= since_us]
+    # Without a feed, the faults count from the start, which has a login and perhaps a migration.
+    calls = [one for one in counted if since_us or (work and one.index > work[0].index)]
+    if not calls:
+        return {}
+    about, early = watched.data["application"], len(counted) - len(calls)
+    per_record = math.ceil(len(every) / max(1, about["fetched"] or about["acknowledged"]))
+    found = {str(place): early + place for place in range(1, min(per_record, _MOST_CALLS, len(calls)) + 1)}
+    ends = (one.index for one in work if one.type == INVOKE and not isinstance(one, AppFetch))
+    end = next((index for index in ends if index > calls[0].index), 0)
+    last = sum(one.index < end for one in calls)
+    return found | {"last": early + last} if last > len(found) else found
+
+
+def _blows(target: Target, dependency: str, call: str) -> Iterator[Blow]:
+    before, after, time = f"{CALLING}:{dependency}", f"{CALLED}:{dependency}", rough_duration(target.long_us)
+    lasting = {"dependency": dependency, "target": "peer", "duration_us": target.long_us}
+    once = lasting | {"times": 1}
+    faults = {
+        "retriable-once": (f"{call} is refused", once | {"kind": RefuseCalls.name}),
+        "retriable-long": (f"{call} and all others are refused for {time}", lasting | {"kind": RefuseCalls.name}),
+        "lost": (f"the answer to {call} is lost", once | {"kind": LoseAnswers.name}),
+        "late": (f"the answer to {call} is {time} late", once | {"kind": SlowCalls.name, "delay_us": target.long_us}),
+    }
+    for column, (what, fault) in faults.items():
+        yield Blow(column, what, Area.CALL, fault, before, Likelihood.HIGH)
+    yield from target.interruptions(call, (before, after), target.hosts())

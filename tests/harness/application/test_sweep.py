@@ -1,0 +1,204 @@
+"""`fencepost exec --sweep`, mostly with the service of `examples/mistakes`."""
+
+import json
+import shlex
+import shutil
+import sys
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+from browser import opened
+from command_line import Command, in_process
+from locations import ROOT
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.cluster.scripted_services import fitted
+from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.script import script_from_json
+from fencepost.harness.application.results.client_bugs import BUG_IDS
+from fencepost.harness.application.running import real_time
+from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.series import ScheduleRunner
+from fencepost.harness.application.sweep.cases import Case, Proof
+from fencepost.harness.application.sweep.cells import Cell, State, Task, run_case
+from fencepost.harness.application.sweep.grid import Grid
+from fencepost.harness.application.sweep.planner import Planner, watching_script
+from fencepost.harness.application.sweep.words import grid_lines
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.virtual.launch import close_fork_servers
+from fencepost.harness.virtual.virtual_time import in_virtual_time
+
+pytest.importorskip("aiokafka")
+
+EXAMPLE = ROOT / "examples" / "mistakes"
+SMALL = ("--brokers", "1", "--controllers", "1", "--expect", "each", "--duration", "4s", "--jobs", "1")
+
+
+@pytest.fixture
+def fencepost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Iterator[Command]:
+    monkeypatch.chdir(shutil.copytree(EXAMPLE, tmp_path / "example"))
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=":")
+    yield in_process(monkeypatch, capfd)
+    close_fork_servers()
+
+
+def sweep(fencepost: Command, *options: str, switch: str = "", config: str = ".") -> dict[str, Any]:
+    _, out, err = fencepost(
+        "exec", "--sweep", "--json", "--config", config, *options, "--", "python", "service.py", *switch.split()
+    )
+    assert out, err
+    return json.loads(out)
+
+
+class Planned:
+    """The first round of the careful service, without its runs."""
+
+    def __init__(self, store: Path) -> None:
+        work = {"topics": ["orders:2", "numbered"], "feeds": ["orders:10/s"], "pipelines": ["orders:numbered"]}
+        small = {"brokers": 1, "controllers": 1, "duration": "3s", "allow": ["duplicates"], "store": store}
+        deployment = describe({"command": [sys.executable, str(EXAMPLE / "service.py")], **work, **small})
+        self.plan = in_virtual_time(Plan(deployment, real_time.perform))
+        series = ScheduleRunner(self.plan, 1, lambda: None, is_quiet=True)
+        watched = series.run_without_faults(watching_script(deployment)).result
+        self.planner = Planner(self.plan, series.reference, watched, 1, [("tombstone", "orders")])
+        self.cases = {case.name: case for case in self.planner.first_round()}
+        self.restart = self.run(self.cases["instance/restart"])
+
+    def run(self, case: Case) -> Cell:
+        return Cell(case, run_case(Task(self.plan, case, keeps_all=False)))
+
+
+@pytest.fixture(scope="module")
+def planned(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Planned]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(folder := tmp_path_factory.mktemp("sweep"))
+        yield Planned(folder / "store")
+    close_fork_servers()
+
+
+def test_the_cases_follow_from_the_requests(planned: Planned) -> None:
+    assert {"Produce:numbered/final-long", "OffsetCommit:numbering/abortable-once", "input:orders/aborted"} < {
+        *planned.cases
+    }
+    assert not {"Produce:numbered/abortable-once", "input:orders/tombstone", "JoinGroup:numbering/lost"} & {
+        *planned.cases
+    }
+    second = {case.name for case in planned.planner.second_round([planned.restart])}
+    assert {"LeaveGroup:numbering/lost@instance/restart", "JoinGroup:numbering/lost@instance/restart"} < second
+    assert "JoinGroup:numbering/lost" in {case.name for case in planned.planner.second_round([])}
+
+
+def test_each_script_has_the_same_input_and_can_be_stored(planned: Planned) -> None:
+    course = Course(planned.plan.deployment, feeds=planned.plan.deployment.feeds)
+    for case in planned.cases.values():
+        assert sum(step.amount_us for step in fitted(case.run.script.steps, course)) == 3_000_000
+        assert json.dumps(script_from_json(json.loads(stored := json.dumps(case.run.script)))) == stored
+
+
+@pytest.mark.parametrize("name", ["Produce:numbered/final-once", "input:orders/unparsable", "input:orders/aborted"])
+def test_a_service_may_exit_and_may_drop_what_is_no_input(planned: Planned, name: str) -> None:
+    cell = planned.run(planned.cases[name])
+    assert (cell.state, cell.outcome.extra["restarts"]) == (State.PASSED, 1 if "final" in name else 0)
+
+
+def test_a_case_counts_only_if_it_has_happened(planned: Planned) -> None:
+    case = planned.cases["input:orders/repeated"]
+    never = {"kind": "kill", "target": "peer", "duration": "1s", "at_point": {"point": "application:sending:EndTxn"}}
+    for changed in (replace(case, proofs=(Proof.MOVE,)), replace(case, run=case.run._replace(faults=[never]))):
+        assert planned.run(changed).state is State.NOT_REACHED
+
+
+def test_what_keeps_a_sweep_from_valid(planned: Planned) -> None:
+    missed, passed = SeedOutcome(1, "unknown", gaps=[Gap(GapKind.NOT_TRIGGERED, "missed")]), [planned.restart] * 3
+    rare, write = (Cell(planned.cases[name], missed) for name in ("brokers/retention", "Produce:numbered/lost"))
+    assert Grid([*passed, rare]).conclusion().verdict == "valid"
+    for grid in (Grid([*passed, write]), Grid([*passed, rare, rare]), Grid(passed, stopped="interrupted"), Grid()):
+        assert grid.conclusion().verdict == "unknown"
+
+
+def test_failures_are_grouped_and_stay_on_the_screen(planned: Planned) -> None:
+    restarts = {"Fetch:orders/kill-after": 1, "Fetch:orders/final-once": 1, "OffsetCommit:numbering/lost": 0}
+    grid = Grid([Cell(case, planned.restart.outcome) for case in planned.cases.values()])
+    for cell in grid.cells:
+        if cell.case.name in restarts:
+            cell.outcome = SeedOutcome(
+                1, "invalid", violations=[{"rule": "R"}], extra={"restarts": restarts[cell.case.name]}
+            )
+    causes = {str(cause): [cell.case.column for cell in cells] for cause, cells in grid.causes().items()}
+    assert causes == {"R after a restart": ["kill-after", "final-once"], "R after a failed commit": ["lost"]}
+    lines = list(grid_lines(grid.rows(), 4))
+    assert (len(lines), "".join(lines).count("X")) == (5, 3)
+    assert max(map(len, lines)) <= 80
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        ("--sweep --never tombstones", "did you mean tombstone"),
+        ("--sweep --never aborted:order", "did you mean orders"),
+        ("--never aborted", "use it with --sweep"),
+        ("--sweep --runs 3", "a sweep chooses its own runs"),
+        ("--accept aiokafka-list-offset", "did you mean aiokafka-list-offsets"),
+        ("python service.py --sweep", "put it before the command"),
+    ],
+)
+def test_wrong_options_are_refused(fencepost: Command, options: str, words: str) -> None:
+    code, _, err = fencepost("exec", *options.split())
+    assert (code > 1, words in " ".join(err.split())) == (True, True), err
+
+
+def test_the_manual_has_each_bug_that_can_be_accepted() -> None:
+    page = (ROOT / "docs/explanation/bugs-found-in-clients.md").read_text("utf-8")
+    assert [name for name in BUG_IDS if f"`{name}`" not in page] == []
+
+
+@pytest.mark.soak
+def test_a_failure_has_its_command_its_replay_and_its_cell_on_the_page(fencepost: Command, tmp_path: Path) -> None:
+    result = sweep(fencepost, *SMALL, "--case", "input", "--until-failure", switch="read-aborted")
+    assert [case["state"] for case in result["cases"]] == [*["passed"] * 3, "failed", *["not-run"] * 2]
+    code, out, _ = fencepost(*shlex.split(result["causes"][0]["repeat"])[1:])
+    assert (code, "1 case: 1 failed" in out, "NoAbortedInput" in out) == (1, True, True)
+    assert fencepost("replay", directory := result["cases"][3]["run_directory"])[0] == 0
+    document, _ = opened(Path(result["page"]).resolve().as_uri(), tmp_path / "browser")
+    assert f'href="{Path(directory).name}/report.html"' in document
+
+
+@pytest.mark.soak
+def test_a_sweep_that_is_cut_short_is_unknown_and_can_be_resumed(fencepost: Command) -> None:
+    options = (*SMALL, "--case", "Produce/*-once", "--junit", "junit.xml")
+    assert sweep(fencepost, *options, "--time-limit", "1ms")["verdict"] == "unknown"
+    assert 'errors="1" skipped="2"' in Path("junit.xml").read_text()
+    result = sweep(fencepost, *options, "--resume")
+    assert (result["verdict"], result["resumed"], list(Path("store").glob("*.journal"))) == ("valid", 1, [])
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    ("mistake", "case"),
+    [
+        ("ignore-delivery-errors", "Produce/final-once"),
+        ("wrong-rewind", "TxnOffsetCommit/abortable-once"),
+        ("stale-cache", "returned-idle"),
+        ("never-resume", "taken-backlog"),
+        ("ignore-ledger-errors", "call-1/retriable-once"),
+        ("die-of-tombstone", "tombstone"),
+        ("read-aborted", "aborted"),
+    ],
+)
+def test_each_mistake_fails_a_case_that_the_careful_service_passes(fencepost: Command, mistake: str, case: str) -> None:
+    config, careful = "ledger.toml" if "ledger" in mistake else ".", "transactions" if "rewind" in mistake else ""
+    results = [sweep(fencepost, "--case", case, switch=switch, config=config) for switch in (mistake, careful)]
+    assert [one["verdict"] for one in results] == ["invalid", "valid"]
+
+
+@pytest.mark.soak
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("switch", ["", "transactions"])
+def test_the_careful_service_passes_the_whole_sweep(fencepost: Command, switch: str) -> None:
+    result = sweep(fencepost, switch=switch)
+    assert result["verdict"] == "valid", result["causes"] or result["gaps"]
