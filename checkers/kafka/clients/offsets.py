@@ -39,6 +39,7 @@ from fencepost.checkers.policy.causes import RESUMED_EPOCH
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.plurals import count
@@ -146,6 +147,8 @@ class ClientOffsets(BaseChecker):
     @handles()
     def _on_generation(self, event: ev.GroupGeneration) -> None:
         self._joins.setdefault(_where(event), []).append(event)
+        if event.key not in self._partition_of:  # The group may never commit, or only in transactions.
+            self._partition_of[event.key] = self.state.metadata.home(OFFSETS_TOPIC, event.key)
 
     @handles()
     def _on_changed(self, event: ev.ConsumerGroupChanged) -> None:

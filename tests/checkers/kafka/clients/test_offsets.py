@@ -229,3 +229,14 @@ def test_each_offset_is_a_register_of_its_own() -> None:
     value: dict[str, Any] = {"offsets": {"orders-1": 3}}
     history.asks("fetch-offsets", GROUP, {"partitions": ["orders-1"]}, OK, value, 2, coordinator_epoch=4)
     assert history.found() == {}
+
+
+@pytest.mark.parametrize(("loads", "found"), [(1, {GENERATIONS: 1}), (2, {})])
+def test_a_second_load_also_counts_for_a_group_without_commits(loads: int, found: dict[str, int]) -> None:
+    history = Coordinated()
+    history.creates("__consumer_offsets", "__consumer_offsets@1")
+    for _ in range(loads):
+        history.observe("coordinator-loaded", 1, "__consumer_offsets-0", {}, coordinator_epoch=4)
+    history.generation(4)
+    history.generation(3)
+    assert history.found() == found
