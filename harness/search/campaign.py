@@ -31,7 +31,7 @@ Progress = Callable[[Campaign], None]
 #: At most this many results wait for that of a lower seed.
 _MOST_AHEAD = 20_000
 #: After the time limit, the seeds that have begun get this long to end.
-_GRACE_S = 120
+_GRACE_S, _GRACE_PER_BRANCH_S = 120, 10
 _DIED = "its worker process died"
 
 
@@ -122,6 +122,7 @@ class _Search:
         campaign, limit_s = self.campaign, self._config.time_limit_s
         begun: set[int] = set()
         grace_s = _GRACE_S + (0 if self._config.subject is None else self._config.subject.longest_s)
+        grace_s += _GRACE_PER_BRANCH_S * self._config.branches
         deadline = None if limit_s is None else time.monotonic() + limit_s + grace_s * (1 + self._config.leading_seeds)
         for result in pool.run(self._items(begun), deadline):
             if result.error is not None:

@@ -7,6 +7,7 @@ import pytest
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec import RunSpec, spec_from_data, uses_transactions
+from fencepost.histories.errors import InputError
 
 
 @pytest.mark.parametrize(
@@ -37,3 +38,10 @@ def test_a_feature_yields_to_the_consumers_that_a_bug_or_the_workload_needs():
     assert not uses_transactions(RunSpec(12, "zk", bugs=("ZK-OFFSETS",), draws_cluster=True))
     for needs in ({"bugs": ("ZK-OFFSETS",)}, {"workload_kind": "transactions"}):
         assert not with_generated_cluster(RunSpec(15, "zk", draws_cluster=True, **needs)).consumer_config
+
+
+@pytest.mark.parametrize("mode", ["zk", "migration"])
+def test_the_fencing_checks_of_the_consumer_protocol_cannot_refuse_on_zookeeper(mode):
+    """Kafka 3.9 has that protocol only in KRaft mode, so no seed can reach `broker.groups.consumer`."""
+    with pytest.raises(InputError, match=r"group\.protocol"):
+        Execution(RunSpec(0, mode, consumer_properties={"group.protocol": "consumer"}))
