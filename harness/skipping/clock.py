@@ -1,7 +1,7 @@
 """Moves the clock of one run. The cluster's thread does that while it waits, so its own work takes no time.
 
 - If a wait is not understood, or another server owes an answer, the clock runs at the real rate.
-- Otherwise, while a thread can run, it follows the CPU time of the programs. So waiting for a CPU takes no time.
+- Otherwise, while a thread can run, it follows the CPU time of the threads. So waiting for a CPU takes no time.
 - When all sleep, it jumps to the next deadline. Bytes on loopback wake their reader as they are sent.
 """
 
@@ -151,7 +151,7 @@ class _Mover:
         self._reason: str | None = None
         #: In real time.
         self._looked_ns = self._reviewed_ns = self._moved_ns = time.monotonic_ns()
-        self._cpu_ns = 0
+        self._cpu_ns = self._own_cpu_ns = 0
         #: The machine's newest thread when the list of ours was last known to be complete.
         self._newest_id = b""
 
@@ -200,10 +200,13 @@ class _Mover:
             self.threads.wake(thread, due_ns)
 
     def _account(self) -> int:
-        """Return for how long the programs have worked since the last look."""
-        real_ns, cpu_ns = time.monotonic_ns(), self.threads.programs_cpu_ns()
-        passed_ns, worked_ns = real_ns - self._looked_ns, cpu_ns - self._cpu_ns
-        self._looked_ns, self._cpu_ns = real_ns, cpu_ns
+        """Return for how long the threads have worked since the last look.
+
+        Ours count too. Otherwise a program that prints faster than we read would never reach a timeout.
+        """
+        real_ns, cpu_ns, own_cpu_ns = time.monotonic_ns(), self.threads.programs_cpu_ns(), self.threads.own_cpu_ns()
+        passed_ns, worked_ns = real_ns - self._looked_ns, cpu_ns - self._cpu_ns + max(0, own_cpu_ns - self._own_cpu_ns)
+        self._looked_ns, self._cpu_ns, self._own_cpu_ns = real_ns, cpu_ns, own_cpu_ns
         if self._reason is not None:
             self._real_rate_ns[self._reason] += passed_ns
         if worked_ns:
@@ -213,7 +216,6 @@ class _Mover:
     def _is_idle(self) -> bool:
         """Return whether all threads sleep in waits that are understood."""
         threads = self.threads
-        own_cpu_ns = threads.own_cpu_ns()
         if threads.is_busy():
             return False
         newest_id = threads.newest_id()
@@ -221,7 +223,7 @@ class _Mover:
             return False
         reason = self._why_real_time() or self._why_leader_waits()
         # The threads were not seen at one moment. One may have woken another before it fell asleep.
-        if (threads.programs_cpu_ns(), threads.own_cpu_ns()) != (self._cpu_ns, own_cpu_ns):
+        if (threads.programs_cpu_ns(), threads.own_cpu_ns()) != (self._cpu_ns, self._own_cpu_ns):
             return False
         self._newest_id, self._reviewed_ns, self._moved_ns = newest_id, self._looked_ns, self._looked_ns
         if reason is not None:

@@ -79,9 +79,8 @@ def result_of(library: str, *faults: object, seed: int = 2, skips_waits: bool = 
 )
 def test_a_driver_that_does_not_work_gives_unknown(fencepost: Command, script: str, words: str) -> None:
     options = ("--timeout", "3s", "--recover-within", "1s", "--client-property", "sasl.password=hunter2")
-    code, out, _ = fencepost(
-        "client", "--json", "--skip-waits", "--junit", "junit.xml", *options, "--", "sh", "-c", script
-    )
+    clock = "--skip-waits" if "sleep" in script else "--no-skip-waits"
+    code, out, _ = fencepost("client", "--json", clock, "--junit", "junit.xml", *options, "--", "sh", "-c", script)
     data = json.loads(out)
     assert (code, data["verdict"], data["violations"]) == (2, "unknown", [])
     assert any(words in gap["message"] for gap in data["gaps"]), data["gaps"]
