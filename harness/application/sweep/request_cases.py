@@ -35,15 +35,15 @@ def at_work(target: Target, request: Request) -> Iterator[Case]:
     is_frequent = is_work and request.title != "Fetch" and request.times >= 3 * _OCCURRENCES
     # By default it is the second, which is in the middle of a batch of input.
     occurrence = 1 + target.seed % _OCCURRENCES if is_frequent else 1
-    may_be_timed = request.title == "OffsetCommit" and bool(target.deployment.feeds)
-    period_us = target.commit_period_us(request.subject) if may_be_timed else None
+    is_commit = WORK.get(request.title) is Area.COMMIT and bool(target.deployment.feeds)
+    period_us = target.commit_period_us(request.subject) if is_commit else None
     for blow in _blows(target, request, target.hosts()):
         instances = blow.instances if is_work else 1
         run, fallback = (
             target.run_at_work([blow.aimed(target.hosts(instances), number)], instances) for number in (occurrence, 1)
         )
-        if period_us and blow.area is Area.RESTART:
-            run = target.run(scripts.before_timer([blow.aimed(target.hosts())], period_us))
+        if is_commit and blow.area is Area.RESTART:
+            run = target.run(scripts.busy([blow.aimed(target.hosts(), 1 if period_us else occurrence)], period_us))
         case = replace(_case(request, blow, run), fallback=fallback)
         yield replace(case, likelihood=blow.likelihood, is_required=True) if is_work else case
 

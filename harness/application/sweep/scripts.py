@@ -27,10 +27,13 @@ def around(faults: Sequence[Any] = ()) -> list[Step]:
     return [*_WARM_UP, Step(Action.INJECT, faults=faults), _BATCH, _STEADY, _SETTLE, _TAIL]
 
 
-def before_timer(faults: Sequence[Any], period_us: int) -> list[Step]:
-    """Return the steps for faults at a periodic commit, which is to come in the middle of a large batch."""
-    timer = Step(Action.AWAIT_TIMER, period_us=period_us)
-    return [*_WARM_UP, timer, Step(Action.INJECT, faults=faults), _PILE, _TAIL, _SETTLE, _TAIL]
+def busy(faults: Sequence[Any], period_us: int | None) -> list[Step]:
+    """Return the steps for faults at a commit, which is to come while records of each partition are in hand.
+
+    period_us: that of the commits, if a timer makes them.
+    """
+    timer = [Step(Action.AWAIT_TIMER, period_us=period_us)] if period_us else []
+    return [*_WARM_UP, *timer, Step(Action.INJECT, faults=faults), _PILE, _TAIL, _SETTLE, _TAIL]
 
 
 def behind(faults: Sequence[Any]) -> list[Step]:
