@@ -68,14 +68,17 @@ class DualWrites(MigrationChecker):
         self._places: dict[Entry, int] = {}
         #: The entries whose latest version has not been seen in ZooKeeper.
         self._unwritten: dict[Entry, None] = {}
+        #: entry -> the position of its last change in the order of ZooKeeper's transactions
+        self._changed_at: dict[Entry, int] = {}
         self._known_end = 0
         self._has_taken_over = False
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         if event.node in self._ensemble:
-            for _, kind, fields in event.records:
+            for position, kind, fields in event.records:
                 for entry in self._zookeeper.apply(kind, fields):
+                    self._changed_at[entry] = position
                     if self._has_taken_over:
                         self._check_write(entry, event)
         elif event.role == "controller":
@@ -145,6 +148,8 @@ class DualWrites(MigrationChecker):
         written = event.offset
         self.compared(UP_TO)
         for entry in list(self._unwritten):
+            if self._changed_at.get(entry, -1) >= event.end_offset:
+                continue  # The controller got its response late. The later write is compared with its own offset.
             versions, place = self._versions[entry], self._places.get(entry, -1)
             due = [offset for offset, _ in versions[place + 1 :] if offset <= written]
             if due and self._zookeeper.entries.get(entry) != versions[place + len(due)][1]:

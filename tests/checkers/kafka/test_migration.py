@@ -75,8 +75,9 @@ class MigrationHistory:
     def claim(self) -> None:
         self.observe("migration-claimed", 101, {"next_offset": self.ends["zookeeper"], "epoch_start_offset": 0})
 
-    def written_up_to(self, offset: int) -> None:
-        self.observe("migration-written", 101, {"offset": offset, "writes": 1, "base_offset": 0, "end_offset": 0})
+    def written_up_to(self, offset: int, later_writes: int = 0) -> None:
+        end = self.ends["zookeeper"] - later_writes
+        self.observe("migration-written", 101, {"offset": offset, "writes": 1, "base_offset": 0, "end_offset": end})
 
     def state(self, node: int, state: str) -> None:
         self.observe("migration-state", node, {"state": state})
@@ -203,6 +204,17 @@ def test_zookeeper_is_complete_up_to_its_offset(history: MigrationHistory, offse
     history.migrated().in_quorum(setting("2"), setting("3"))
     history.in_zookeeper(setting("2"))
     history.written_up_to(offset)
+    assert history.rules() == rules
+
+
+@pytest.mark.parametrize(("later_writes", "rules"), [(1, []), (0, ["WrittenUpToOffset"])])
+def test_a_late_response_is_not_compared_with_later_writes(
+    history: MigrationHistory, later_writes: int, rules: list[str]
+) -> None:
+    history.migrated().in_quorum(setting("2"), setting("3"), setting("4"), setting("3"))
+    history.in_zookeeper(setting("2"))
+    history.in_zookeeper(setting("3"))
+    history.written_up_to(6, later_writes)
     assert history.rules() == rules
 
 
