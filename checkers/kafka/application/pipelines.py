@@ -153,8 +153,9 @@ class Pipeline:
 
     def _processed_aborted(self) -> Damage:
         first = self._aborted[0]
+        subject = f"The pipeline to {self._sink}" if self._sinks else "By --output-ids, the pipeline"
         return Damage(
-            f"The pipeline to {self._sink} processed {count(len(self._aborted), 'aborted record')} of {self._source}, "
+            f"{subject} processed {count(len(self._aborted), 'aborted record')} of {self._source}, "
             f"the first at offset {first.offset} of {first.send.sent.key}",
             self._blame_for_aborted(first),
             self._end,

@@ -58,7 +58,7 @@ class Area(StrEnum):
 
     WRITE = "a failed write"
     COMMIT = "a failed commit"
-    READ = "a failed read"
+    READ = "a failed read or lookup"
     RESTART = "a restart"
     REBALANCE = "a rebalance"
     CALL = "a failed call"

@@ -34,7 +34,7 @@ from fencepost.histories.errors import EXIT_CODES, FencepostError
 from fencepost.histories.plurals import count
 
 #: The rows of the grid that fit on a screen: alone, beside one cause, and beside several.
-_ROWS = (13, 8, 5)
+_ROWS = (15, 8, 5)
 #: The options that the command for one case leaves out.
 _OF_WHOLE_SWEEP = ("--sweep", "--case", "--jobs", "--time-limit", "--until-failure", "--resume", "--junit", "--json")
 
@@ -101,7 +101,8 @@ def _repeat_line(cell: Cell) -> str:
 def _print(grid: Grid, conclusion: Conclusion, page: Path | None, verbose: bool) -> None:
     screen, verdict, causes = Screen(verbose=verbose), conclusion.verdict, grid.causes()
     totals = f": {count(len(grid.cells), 'case')}: {grid.totals_words()}."
-    screen.heading((verdict.upper(), output.COLOURS[verdict]), totals)
+    several = f" The failures have {len(causes)} causes." if len(causes) > 1 else ""
+    screen.heading((verdict.upper(), output.COLOURS[verdict]), totals, several)
     troubles = len(causes) or int(verdict == "unknown")
     for line in words.grid_lines(grid.rows(), None if verbose else _ROWS[min(troubles, len(_ROWS) - 1)]):
         screen.table_row(line, hang=4)
@@ -128,13 +129,13 @@ def _print(grid: Grid, conclusion: Conclusion, page: Path | None, verbose: bool)
 
 
 def _add_cause(screen: Screen, cause: Cause, cells: Sequence[Cell], place: int) -> None:
-    """Each cause gets its command. The first has its message, and the others too if there is room."""
+    """Each cause gets its command. The messages get the room that is left, the first before the others."""
     case, outcome = cells[0].case, cells[0].outcome
     assert outcome is not None
     rank = Rank.CAVEAT if place else Rank.ALWAYS
     row = screen.heading((str(cause), "bold"), f", in {count(len(cells), 'case')}", rank=rank)
     message = next(one["message"] for one in outcome.violations if one["rule"] == cause.rule)
-    screen.heading(f"  When {case.what}: {message}", rank=Rank.IMPORTANT if place else rank, below=row)
+    screen.heading(f"  When {case.what}: {message}", rank=Rank.IMPORTANT if place else Rank.PROGRAM_OUTPUT, below=row)
     with screen.verbose_if(place > 0):
         add_details(screen, outcome.details)
     if case.never is not None:
