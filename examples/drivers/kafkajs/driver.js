@@ -5,6 +5,8 @@ const fs = require('node:fs')
 const { setTimeout: sleep } = require('node:timers/promises')
 const { CompressionTypes, Kafka, Partitioners, logLevel } = require('kafkajs')
 
+// A pipeline gives up after so many errors with the same records.
+const ATTEMPTS = 3
 const job = JSON.parse(process.env.FENCEPOST_JOB)
 const started = Date.now() % 10_000_000
 let names = 0
@@ -189,15 +191,21 @@ async function pipeline() {
     if (joins > 1) throw new Error('the consumer has joined again')
     const { topic, partition, messages } = batch
     const offsets = [{ topic, partitions: [{ partition, offset: `${nextOffset(batch)}` }] }]
-    for (let isCommitted = false; !isCommitted;) {
+    for (let isCommitted = false, failures = 0; !isCommitted;) {
       const step = nextStep()
       const name = newName()
       say('transaction_begun', { transaction: name, keys: messages.map(({ key }) => `${key}`) })
-      await call('send', () => transaction.send(request(messages.map(({ key }) => ({ key, value: name, partition })))))
-      await call('sendOffsets', () =>
-        transaction.sendOffsets({ consumerGroupId: job.consumer['group.id'], topics: offsets }))
-      isCommitted = step.commit
-      await (isCommitted ? call('commit', () => transaction.commit()) : call('abort', () => transaction.abort()))
+      try {
+        const outputs = messages.map(({ key }) => ({ key, value: name, partition }))
+        await call('send', () => transaction.send(request(outputs)))
+        await call('sendOffsets', () =>
+          transaction.sendOffsets({ consumerGroupId: job.consumer['group.id'], topics: offsets }))
+        if (step.commit) await call('commit', () => transaction.commit())
+        isCommitted = step.commit
+      } catch (error) {
+        if (++failures === ATTEMPTS) throw error
+      }
+      if (!isCommitted) await call('abort', () => transaction.abort())
       say(isCommitted ? 'transaction_committed' : 'transaction_aborted', { transaction: name })
       await sleep(step.pause_ms)
       transaction = await begin()
