@@ -76,10 +76,12 @@ def for_case(job: Job, closes: bool) -> Job:
 
 
 def _with_habits(draw: Stream, job: Job) -> Job:
-    """Let a job use its library in other ways. Every other step stays plain, so that the role can make progress."""
+    """Let a job use its library in other ways. Half of the steps stay plain, and show its commits and its progress."""
+    plain = {"commit": True} if job["role"] == Role.CONSUMER else {}
     habits = {name: values for name, values in _HABITS.items() if draw.chance(1, 2)}
     steps = [
-        step | {name: draw.choice(values) for name, values in habits.items()} if number % 2 else step
+        # They come in threes, because a late cancellation hits the next step.
+        step | ({name: draw.choice(values) for name, values in habits.items()} if number // 3 % 2 else plain)
         for number, step in enumerate(job["steps"])
     ]
     return job | {"defaults": draw.chance(1, 2), "steps": steps}

@@ -120,7 +120,7 @@ public class Driver {
     }
 
     static String newName() {
-        return STARTED + "-" + ++names;
+        return System.getenv("FENCEPOST_INSTANCE") + "-" + STARTED + "-" + ++names;
     }
 
     static Step nextStep() {

@@ -206,7 +206,9 @@ func Must(err error) {
 	}
 }
 
-func newName() string { return fmt.Sprintf("%d-%d", started, names.Add(1)) }
+func newName() string {
+	return fmt.Sprintf("%s-%d-%d", os.Getenv("FENCEPOST_INSTANCE"), started, names.Add(1))
+}
 
 // NewRecord reports a record that is about to be sent, and returns its key and value.
 func NewRecord(partition int32, size int) (key, value []byte) {

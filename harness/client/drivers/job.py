@@ -129,8 +129,9 @@ class Job:
                 self.consumer.pop(name, None)
         self.steps: Iterator[dict[str, Any]] = itertools.cycle(data["steps"])
         self._close_after_s = data["close_after_ms"] / 1000 or float("inf")
-        started_ms = int(time.time() * 1000) % 10_000_000
-        self._names = (f"{started_ms}-{number}" for number in itertools.count(1))
+        # Two instances may start in the same millisecond.
+        process = int(os.environ.get("FENCEPOST_INSTANCE", 0)) * 10_000_000 + int(time.time() * 1000) % 10_000_000
+        self._names = (f"{process}-{number}" for number in itertools.count(1))
 
     def steps_until_close(self) -> Iterator[dict[str, Any]]:
         """Yield the steps of one consumer."""
