@@ -8,7 +8,7 @@ import time
 from contextlib import suppress
 
 import psycopg
-from confluent_kafka import Consumer, KafkaException
+from confluent_kafka import Consumer, KafkaError, KafkaException
 from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer
 from confluent_kafka.serialization import MessageField, SerializationContext
@@ -44,7 +44,11 @@ def ship(order: dict) -> None:
 
 consumer.subscribe(["orders"])
 while True:
-    if (record := consumer.poll(1)) is not None and not record.error():
+    if (record := consumer.poll(1)) is None:
+        continue
+    if record.error() and record.error().code() == KafkaError.GROUP_AUTHORIZATION_FAILED:
+        raise KafkaException(record.error())  # librdkafka may never fetch again
+    if not record.error():
         ship(deserialize(record.value(), SerializationContext("orders", MessageField.VALUE)))
         with suppress(KafkaException):  # after a rebalance, the new owner reads the order again
             consumer.store_offsets(record)  # the next commit includes it

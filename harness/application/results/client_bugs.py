@@ -9,7 +9,6 @@ from dataclasses import dataclass
 
 from fencepost.checkers.kafka.application import rules
 from fencepost.checkers.kafka.application.known_bugs import Suspect
-from fencepost.harness.wire.broker.api import OF_COORDINATOR
 from fencepost.harness.wire.broker.census import Tallies, Tally
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE, Event
@@ -95,7 +94,7 @@ def _drops_offset_fetch(bug: Suspect, traffic: _Traffic) -> Suspect:
         for tally in traffic.of("OffsetFetch").values()
         if tally.response is not None and traffic.is_last(tally)
         for group in tally.response["groups"]
-        if group["error_code"] in OF_COORDINATOR
+        if group["error_code"] is not None
     ]
     return bug._replace(subjects=groups)
 
