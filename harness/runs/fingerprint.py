@@ -11,7 +11,16 @@ from pathlib import Path
 import fencepost
 
 #: The folders that are hashed, relative to the package: the simulation, the wire protocol and all that they import.
-SOURCES = ("harness/runtime", "harness/simulation", "harness/text", "harness/wire", "histories", "model", "nemesis")
+SOURCES = (
+    "harness/payloads",
+    "harness/runtime",
+    "harness/simulation",
+    "harness/text",
+    "harness/wire",
+    "histories",
+    "model",
+    "nemesis",
+)
 #: Compiled files differ between platforms, and C sources are not installed.
 _SUFFIXES = (".py", ".json", ".properties", ".tsv")
 
