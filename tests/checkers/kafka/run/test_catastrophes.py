@@ -159,6 +159,7 @@ REPORTED = {
     "NoReorderedWrite",
     "NoSkippedInput",
     "NoRepeatedInput",
+    "NoAbortedInput",
     "NoReorderedOutput",
     "SameOutput",
     "ConsumerProgress",
