@@ -84,11 +84,11 @@ KEYS: dict[str, Key] = {
     **_described(values.number, "brokers", "controllers", "zookeepers", "first-broker-id"),
     **_described(values.flag, "combined", "tls", "client-certs", "records", "strict", "until-caught-up"),
     **dict.fromkeys(("cluster-file", "server-properties", "env-file"), Key(values.words, is_path=True)),
-    "junit": Key(values.word, is_path=True),
+    **dict.fromkeys(("junit", "kafka-home"), Key(values.word, is_path=True)),
     **dict.fromkeys(("schedule", "case", "never", "accept"), Key(values.words)),
-    "sweep": Key(values.flag),
+    **dict.fromkeys(("sweep", "real-kafka"), Key(values.flag)),
     "faults": Key(lambda value: ",".join(values.words(value))),
-    **dict.fromkeys(("dask", "keep", "time-limit", "budget"), Key(values.word)),
+    **dict.fromkeys(("dask", "keep", "time-limit", "budget", "kafka-version"), Key(values.word)),
     **dict.fromkeys(("runs", "first", "jobs"), Key(values.number)),
     **dict.fromkeys(
         ("virtual-time", "skip-waits", "until-failure", "resume", "shrink", "verbose", "json"), Key(values.flag)
