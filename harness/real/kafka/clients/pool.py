@@ -8,6 +8,7 @@ from typing import Protocol
 
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.clients.final_reads import FinalReadGate, is_final_read
 from fencepost.harness.real.kafka.clients.transactions_workload import BARRIER, TransactionsWorkload
 from fencepost.harness.real.kafka.clients.workload import (
     delayed,
@@ -21,8 +22,8 @@ from fencepost.harness.real.kafka.clients.workload import (
 )
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION
+from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.simulation.timing import Phases
 from fencepost.harness.simulation.workload import Operations, generate_workload, sent_as_configured
@@ -138,8 +139,7 @@ class KafkaClients:
         self,
         work: WorkloadPlan,
         connector: Connector,
-        clock: WallClock,
-        recorder: WallRecorder,
+        cluster: RealCluster,
         start_threads: Mapping[int, StartThread],
         afterwards: Callable[[], None] | None = None,
         procedure: Procedure | None = None,
@@ -152,16 +152,17 @@ class KafkaClients:
             self._start_threads += start_threads.values()
         clients = len(self._operations)
         self._afterwards = afterwards
-        self._procedure, self._times, self._clock = procedure, work.times, clock
+        self._procedure, self._times, self._clock = procedure, work.times, cluster.clock
         self._healed_us: int | None = None
         self._stopping = threading.Event()
+        self._gate = FinalReadGate(cluster, self._stopping)
         self._applications = [
             Application(
                 index=index,
                 clients=clients,
                 connector=connector,
-                clock=clock,
-                recorder=recorder,
+                clock=cluster.clock,
+                recorder=cluster.recorder,
                 stopping=self._stopping,
                 prefix=work.prefix,
                 node=nodes[index % len(nodes)] if work.choice.needs_librdkafka else None,
@@ -216,6 +217,12 @@ class KafkaClients:
                     application.run_all([operation])
         return delayed(operations[len(early) :], self._healed_us - times.heal_us)
 
+    def _run(self, application: Application, operations: Operations) -> None:
+        for operation in operations:
+            if is_final_read(operation):
+                self._gate.wait(operation["at_us"])
+            application.run_all([operation])
+
     def _run_client(self, number: int) -> None:
         operations = self._operations[number]
         try:
@@ -223,12 +230,12 @@ class KafkaClients:
                 if self._procedure is not None:
                     operations = self._run_until_healed(application, operations)
                 barrier = next((place for place, one in enumerate(operations) if one["f"] == BARRIER), len(operations))
-                application.run_all(operations[:barrier])
+                self._run(application, operations[:barrier])
                 self._arrived.add(number)
                 while operations[barrier:] and len(self._arrived) < len(self._applications):
                     if self._stopping.wait(_BARRIER_POLL_S):
                         return
-                application.run_all(operations[barrier + 1 :])
+                self._run(application, operations[barrier + 1 :])
         except Exception as failure:
             self._failures[number] = failure
             self._arrived.add(number)

@@ -296,9 +296,7 @@ class ExistingTarget:
             choice=self._choice,
         )
         self._load = work.load_header
-        return KafkaClients(
-            work, self._connector, cluster.clock, cluster.recorder, dict.fromkeys(cluster.client_ids, _start_thread)
-        )
+        return KafkaClients(work, self._connector, cluster, dict.fromkeys(cluster.client_ids, _start_thread))
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")

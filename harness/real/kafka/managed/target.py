@@ -120,8 +120,7 @@ class KafkaTarget:
         return KafkaClients(
             work,
             cluster.connector,
-            cluster.clock,
-            cluster.recorder,
+            cluster,
             {client: cluster.host(client).start_thread for client in cluster.client_ids},
             lambda: send_stale_requests(cluster),
             RollingUpgrade(cluster, self._upgrade, spec.duration_us, self.recovery_us) if self._upgrade else None,

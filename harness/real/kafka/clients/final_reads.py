@@ -1,0 +1,48 @@
+"""When clients may read everything back.
+
+A deposed leader or coordinator answers reads from its old state until it learns of its successor. That can take until
+well after the faults, and its answer would look like a loss. Once it is back in the ISR, it knows.
+"""
+
+import threading
+from collections.abc import Mapping
+from typing import Any
+
+from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.histories.vocabulary import Heal
+
+_READS = ("final-read", "final-offsets", "describe-topics", "describe-config")
+_POLL_S = 0.25
+
+
+def is_final_read(operation: Mapping[str, Any]) -> bool:
+    """Return whether the checkers take the operation's answer for the cluster's last state."""
+    return operation["f"] in _READS and bool(operation.get("insist"))
+
+
+class FinalReadGate:
+    """Holds the final reads of all clients until the cluster has recovered.
+
+    It opens anyway after half of the recovery period, so that a cluster that lacks a broker is still read.
+    """
+
+    def __init__(self, cluster: RealCluster, stopping: threading.Event) -> None:
+        self._cluster = cluster
+        self._stopping = stopping
+        #: One client polls for all, because each poll reads the whole history.
+        self._polling = threading.Lock()
+        self._is_open = False
+
+    def wait(self, planned_us: int) -> None:
+        """Return when a read that is planned for this time may begin, or when the clients are stopped."""
+        with self._polling:
+            while not self._is_open and not self._stopping.wait(_POLL_S):
+                self._is_open = self._cluster.clock.now_us >= planned_us and self._is_ready()
+
+    def _is_ready(self) -> bool:
+        cluster = self._cluster
+        heal = next((event for event in reversed(cluster.recorder.events) if isinstance(event, Heal)), None)
+        if heal is None:
+            return False
+        is_overdue = cluster.clock.now_us >= heal.time_us + heal.quiet_us // 2
+        return is_overdue or not cluster.recovery_checked or cluster.has_recovered()
