@@ -283,6 +283,8 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
         plan = on_real_kafka(plan, options)
     else:
         refuse(["kafka_version", "kafka_home"], "use it with --real-kafka")
+        if options["kafka_version"] or options["kafka_home"]:
+            remark("the file's release of Kafka needs --real-kafka; this run is simulated")
         plan = on_its_clock(plan, options, sys.argv[1:])
     if not plan.is_exact:
         refuse(["dask"], "use it with --virtual-time")

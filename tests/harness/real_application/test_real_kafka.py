@@ -38,6 +38,22 @@ def test_what_needs_the_model_is_refused_by_name(options, why, tmp_path, monkeyp
     assert (code, why in err) == (254, True), err
 
 
+@pytest.mark.parametrize(
+    ("keys", "said"),
+    [
+        ('real-kafka = true\nkafka-home = "kafka"\nmode = "zk"', "Kafka 4.4.0 cannot run on ZooKeeper"),
+        ('kafka-version = "3.9.1"', "needs --real-kafka; this run is simulated"),
+    ],
+)
+def test_the_file_chooses_the_brokers(keys, said, tmp_path, monkeypatch, capsys):
+    (tmp_path / "shop/kafka/libs").mkdir(parents=True)
+    (tmp_path / "shop/kafka/libs/kafka_2.13-4.4.0.jar").touch()
+    (tmp_path / "shop/kafka/libs/kafka-clients-4.4.0.jar").touch()
+    (tmp_path / "shop/fencepost.toml").write_text(f'command = "true"\n{keys}')
+    monkeypatch.chdir(tmp_path)
+    assert said in in_process(monkeypatch, capsys)("exec", "--config", "shop")[2]
+
+
 def test_a_response_is_written_as_it_was_read():
     partition = {"partition_index": 1, "error_code": "NOT_COORDINATOR"}
     frame = response_frame("offset_commit", 8, 5, {"topics": [{"name": "orders", "partitions": [partition]}]})
