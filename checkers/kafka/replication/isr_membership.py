@@ -29,7 +29,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
-from fencepost.checkers.state.metadata_view import PartitionChange
+from fencepost.checkers.state.metadata_view import PartitionChange, identity
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -239,16 +239,23 @@ class IsrMembership(BaseChecker):
             return
         self.compared(COMPARED)
         proposals = self._proposals.get((change.partition, before.leader_epoch, before.partition_epoch), ())
-        if not any(sorted(proposal.isr) == sorted(after.isr) for proposal in proposals):
-            key = change.partition.partition("/")[0]
-            self.report(
-                COMPARED,
-                f"The ISR of {key} changed from {list(before.isr)} to {list(after.isr)} at "
-                f"{seconds(event.time_us)}, but no leader had proposed that change for leader epoch "
-                f"{after.leader_epoch} and partition epoch {before.partition_epoch}",
-                event,
-                key=key,
+        if any(sorted(proposal.isr) == sorted(after.isr) for proposal in proposals):
+            return
+        key = change.partition.partition("/")[0]
+        message = (
+            f"The ISR of {key} changed from {list(before.isr)} to {list(after.isr)} at "
+            f"{seconds(event.time_us)}, but no leader had proposed that change for leader epoch "
+            f"{after.leader_epoch} and partition epoch {before.partition_epoch}"
+        )
+        earlier = self.state.timeline.earlier(event.index, ev.IsrProposed, key=key)
+        of_topic = (one for one in earlier if identity(key, one.topic_id) == change.partition)
+        stale = next((one for one in of_topic if sorted(one.isr) == sorted(after.isr)), None)
+        if stale is not None:
+            message += (
+                f". Broker {stale.node} had proposed it for leader epoch {stale.leader_epoch} "
+                f"and partition epoch {stale.partition_epoch}"
             )
+        self.report(COMPARED, message, event, () if stale is None else (stale.index,), key=key)
 
     def _leader_in_isr(self, name: str, event: Event) -> None:
         self.compared(LEADER_IN_ISR)

@@ -499,6 +499,9 @@ def test_with_zookeeper_an_isr_is_written_over_the_state_that_its_leader_knew(
     history.proposes(1, known, known, (1,), (0,))
     history.commit(history.change((1,), leader=leader))
     assert {rule: count for rule, count in history.rules().items() if rule == "IsrComparedAndSet"} == rules
+    if rules:
+        stale = "partition epoch 1. Broker 1 had proposed it for leader epoch 0 and partition epoch 0"
+        assert stale in history.message("IsrComparedAndSet")
 
 
 @pytest.mark.parametrize(("high_watermark", "is_broken"), [(1, False), (2, True)])
