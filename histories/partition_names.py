@@ -14,10 +14,20 @@ def is_partition(name: str) -> bool:
     return split_partition(name)[1].isdecimal()
 
 
+def key_of(name: str) -> str:
+    """Return "orders-0" for the name of its log, "orders-0/<topic id>"."""
+    return name.partition("/")[0]
+
+
+def topic_id_of(name: str) -> str:
+    """Return the topic id in the name of a log, or "" if it has none."""
+    return name.partition("/")[2]
+
+
 @lru_cache(maxsize=1024)
 def topic_of(name: str) -> str:
     """Return "orders" for "orders-0", and for the name of its log, "orders-0/<topic id>"."""
-    return split_partition(name.partition("/")[0])[0]
+    return split_partition(key_of(name))[0]
 
 
 def index_of(name: str) -> int:

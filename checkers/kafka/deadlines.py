@@ -25,6 +25,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.vocabulary import NodeStopped
 
 NO_NODE = -1
@@ -200,7 +201,7 @@ class DeadlineChecker(BaseChecker):
         return due_us
 
     def _report_missed(self, deadline: Deadline, clock: Clock, due_us: int, event: Event) -> None:
-        key, now = clock.key.partition("/")[0], seconds(event.time_us)
+        key, now = key_of(clock.key), seconds(event.time_us)
         faults = self.state.faults.describe(event.time_us)
         expected, actual = (words.format(node=clock.node, key=key) for words in (deadline.expected, deadline.actual))
         elsewhere = f"No fault was active at {now}" if faults == "nothing" else f"Faults elsewhere at {now}: {faults}"

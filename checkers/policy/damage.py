@@ -10,7 +10,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import is_partition
+from fencepost.histories.partition_names import is_partition, key_of
 from fencepost.histories.vocabulary import DiskLost, Injected, Recovered
 
 _METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
@@ -111,7 +111,7 @@ class Catastrophes:
                     self.destroyed.setdefault(Assumption.TIME, Destruction(event, self._hit[node]))
 
     def _take_loss(self, event: DiskLost, destruction: Destruction) -> None:
-        file, was_synced = event.key.partition("/")[0], event.wiped or event.damaged
+        file, was_synced = key_of(event.key), event.wiped or event.damaged
         if file in _METADATA_FILES:
             if was_synced:
                 self.destroyed.setdefault(Assumption.METADATA, destruction)

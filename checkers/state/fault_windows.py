@@ -16,6 +16,7 @@ from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.partition_names import key_of
 
 FOREVER_US = 1 << 62
 ProcessEvent = ev.NodeStarted | ev.NodeStopped | ev.NodePaused | ev.NodeResumed
@@ -235,7 +236,7 @@ class FaultWindows(Consumer):
 
     def is_offline(self, partition: str, broker: int) -> bool:
         """Whether the broker's replica of a partition (`orders-0/<topic id>`) is in a failed log directory."""
-        return bool(self._offline) and (partition.partition("/")[0], broker) in self._offline
+        return bool(self._offline) and (key_of(partition), broker) in self._offline
 
     def healthy_since(self, nodes: Collection[int]) -> int:
         """Return the time (microseconds) from which the group is healthy. It may be in the future."""

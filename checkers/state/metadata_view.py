@@ -163,11 +163,6 @@ def identity(key: str, topic_id: str) -> str:
     return f"{key}/{topic_id}"
 
 
-def key_of(name: str) -> str:
-    """Return "orders-0" for "orders-0/<topic id>"."""
-    return name.partition("/")[0]
-
-
 class MetadataView(Consumer):
     """The brokers, partitions, elections, topics and settings that are committed so far.
 

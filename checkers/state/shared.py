@@ -21,7 +21,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INFO, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import split_partition, topic_of
+from fencepost.histories.partition_names import split_partition, topic_id_of, topic_of
 
 
 class SharedState:
@@ -58,7 +58,7 @@ class SharedState:
 
     def is_deletion_requested(self, partition: str) -> bool:
         """Whether a client's request may be deleting the topic of a partition (`orders-0/<topic id>`), or has."""
-        return bool(self._deletions(topic_of(partition), partition.partition("/")[2]))
+        return bool(self._deletions(topic_of(partition), topic_id_of(partition)))
 
     def may_be_deleted(self, topic: str, since: int, until: int = NOW) -> bool:
         """Whether a topic of this name may have been missing, or in deletion, between the events with these indexes.

@@ -13,6 +13,7 @@ from fencepost.checkers.state.replica_state import ContradictoryHistoryError, Re
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of, topic_id_of
 from fencepost.histories.vocabulary.declaration import EMPTY
 
 _CHANGES = (ev.LogOpened, ev.LogAppend, ev.LogCompacted, ev.LogTruncate, ev.DiskLost, ev.ReplicaStopped)
@@ -75,12 +76,12 @@ class LogSnapshots:
         with suppress(ContradictoryHistoryError):  # The checkers report it. The log stays as it was.
             self._state.feed(event)
         log, committed = logs.of(event.node), logs.committed
-        topic_id = event.key.partition("/")[2] if isinstance(event, ev.DiskLost) else event.topic_id
+        topic_id = topic_id_of(event.key) if isinstance(event, ev.DiskLost) else event.topic_id
         if topic_id != log.topic_id:
             if isinstance(event, ev.DiskLost | ev.ReplicaStopped):
                 return logs
             log = Log(topic_id)
-        entries = self._state.partition(event.key.partition("/")[0], topic_id).replica(event.node).entries
+        entries = self._state.partition(key_of(event.key), topic_id).replica(event.node).entries
         if len(entries) < log.end or (log.end and entries[log.end - 1] is not log.entries[log.end - 1]):
             log = log._replace(end=0)
         log = log.extended(entries[log.end :])
@@ -130,10 +131,10 @@ class MetadataSnapshots:
         view.take(applied)
         if view.changes is None:
             return metadata
-        changed: list[str | int] = [change.partition.partition("/")[0] for change in view.changes.partitions]
+        changed: list[str | int] = [key_of(change.partition) for change in view.changes.partitions]
         changed += [change.broker for change in view.changes.brokers]
         return Metadata(
-            {name.partition("/")[0]: state for name, state in view.partitions.items()},
+            {key_of(name): state for name, state in view.partitions.items()},
             dict(view.brokers),
             {**metadata.changed, **dict.fromkeys(changed, event)},
             {topic_id: metadata.deletions.get(topic_id, event) for topic_id in view.removed},

@@ -11,13 +11,12 @@ from collections.abc import Iterable
 from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.policy.causes import MAJORITY_LOST, NO_CAUSE, NODE_MISSING, Cause
 from fencepost.checkers.state.event_index import NOW
-from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
 
 #: internal topic -> the setting with its replication factor
 _FACTORS = {
@@ -81,7 +80,7 @@ class Survivors:
 
     def _is_being_deleted(self, name: str) -> bool:
         """An indeterminate request from before the topic existed counts only if a replica of it has been deleted."""
-        timeline, topic_id = self._state.timeline, name.partition("/")[2]
+        timeline, topic_id = self._state.timeline, topic_id_of(name)
         requests = [one for one in timeline.all(ev.DeleteTopic, key=topic_of(name)) if one.type in (OK, INFO)]
         if requests and requests[-1].time_us >= self._state.metadata.created_us[name]:
             return True

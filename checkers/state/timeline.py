@@ -35,6 +35,7 @@ from fencepost.checkers.state.snapshots import Logs, LogSnapshots, Metadata, Met
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 
 #: The roles of `successions` that are not a partition's.
 CONTROLLER, ENSEMBLE = "controller", "ZooKeeper's leader"
@@ -185,7 +186,7 @@ class Timeline(EventIndex):
     def logs(self, partition: str) -> Track[Logs]:
         """Return the logs of a partition. A rule that checks every append is faster with the ledger."""
         if partition not in self._logs:
-            events = self.select(LogSnapshots.KINDS, lambda e: e.key.partition("/")[0] == partition)
+            events = self.select(LogSnapshots.KINDS, lambda e: key_of(e.key) == partition)
             self._logs[partition] = Track(events, Logs(), LogSnapshots(self.header).after)
         return self._logs[partition]
 

@@ -15,6 +15,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.plurals import count
 from fencepost.model.broker.partition_core import record_names
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
@@ -183,7 +184,7 @@ def event_sentence(event: Event, past: Past) -> str:
             case ev.DriverLine():
                 return driver_sentence(event)
             case ev.DiskLost():
-                return disk_loss_words(fields_of(event), who, str(event.key).partition("/")[0])
+                return disk_loss_words(fields_of(event), who, key_of(str(event.key)))
             case ev.TxnStateWritten():
                 return f"{who} {client_sentences.transaction_state_words(event)}"
             case ev.ConsumerGroupChanged():

@@ -11,7 +11,7 @@ from fencepost.harness.terminal.replay_output import facts
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import NodeNames
 from fencepost.histories.durations import seconds
-from fencepost.histories.partition_names import split_partition
+from fencepost.histories.partition_names import key_of, split_partition
 from fencepost.histories.plurals import count
 from fencepost.model.broker.kafka_apis import KafkaApis
 
@@ -88,7 +88,7 @@ def print_node(printer: Printer, state: ClusterState, names: NodeNames, position
         if rows:
             printer.table(("partition", *_COLUMNS), rows, 2)
         print_transactions(printer, coordinated(state), node)
-    waiting = [name.partition("/")[0] for name, file in sorted(process.disk.files.items()) if not file.is_synced]
+    waiting = [key_of(name) for name, file in sorted(process.disk.files.items()) if not file.is_synced]
     if waiting:
         printer.line(f"  {'not synced':<12}{', '.join(dict.fromkeys(waiting))}", hang=14)
     if process.backlog:

@@ -31,12 +31,11 @@ from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_OBSERVED, POSTPONED, QUORUM_WIPED
 from fencepost.checkers.state.fault_windows import Needs
-from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 
 METADATA = Rule(
     "MetadataMatchesRecords",

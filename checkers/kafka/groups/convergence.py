@@ -39,7 +39,6 @@ from fencepost.checkers.kafka.groups.rules import CONVERGES
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.policy.causes import BUSY_APPLICATION, NOT_OBSERVED, NOT_YET_DUE, POSTPONED, Cause, Reason
 from fencepost.checkers.state.group_losses import loss_of_member
-from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -48,7 +47,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import split_partition, topic_of
+from fencepost.histories.partition_names import key_of, split_partition, topic_of
 
 #: An operation that takes longer than this keeps its application from polling.
 _SLOW_US = 500_000

@@ -36,14 +36,14 @@ from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, Deadlin
 from fencepost.checkers.policy.causes import DELETED_TOPIC, Reason
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
-from fencepost.checkers.state.metadata_view import identity, key_of
+from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
 
 CONTROLLER = timed_rule(
     "ControllerBoundedTime",
@@ -420,7 +420,7 @@ class DuringFaults(DeadlineChecker):
         followers = [member for member in self._online_isr(clock.key) if member != leader.node]
         # The minimum may have risen since the leader last reported it.
         wanted = int(metadata.setting(topic_of(clock.key), "min.insync.replicas", "1"))
-        reported = metadata.credible_min_isr(clock.key.partition("/")[2], leader.min_isr or 0)
+        reported = metadata.credible_min_isr(topic_id_of(clock.key), leader.min_isr or 0)
         min_isr = max(1, reported, min(wanted, len(metadata.partitions[clock.key].replicas)))
         return self._with_leader(clock, combinations(followers, min_isr - 1), changes_isr=True)
 

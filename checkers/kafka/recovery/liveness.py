@@ -37,7 +37,7 @@ from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transa
 from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, Attempts, LateOperations
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
-from fencepost.checkers.state.metadata_view import PartitionMetadata, key_of
+from fencepost.checkers.state.metadata_view import PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
@@ -45,6 +45,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.plurals import count
 
 LEADER_ELECTED = timed_rule(

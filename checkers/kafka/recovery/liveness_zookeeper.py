@@ -25,9 +25,9 @@ from fencepost.checkers.kafka.recovery.liveness import (
     UNFENCED,
     Liveness,
 )
-from fencepost.checkers.state.metadata_view import key_of
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.vocabulary import ControllerClaimed
 
 REGISTERED = timed_rule(

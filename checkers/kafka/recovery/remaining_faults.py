@@ -4,7 +4,6 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.recovery.services import COMMITTED, CONSUMED, FETCHED, JOINED, SERVICES, Attempts
 from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, Cause
-from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.transaction_losses import Subject, loss_behind
@@ -12,7 +11,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 
 
 def waits_for_failed_node(

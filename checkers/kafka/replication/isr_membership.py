@@ -36,7 +36,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 
 ONE_LEADER = Rule(
     "AtMostOneLeaderPerLeaderEpoch",
@@ -241,7 +241,7 @@ class IsrMembership(BaseChecker):
         proposals = self._proposals.get((change.partition, before.leader_epoch, before.partition_epoch), ())
         if any(sorted(proposal.isr) == sorted(after.isr) for proposal in proposals):
             return
-        key = change.partition.partition("/")[0]
+        key = key_of(change.partition)
         message = (
             f"The ISR of {key} changed from {list(before.isr)} to {list(after.isr)} at "
             f"{seconds(event.time_us)}, but no leader had proposed that change for leader epoch "
@@ -263,7 +263,7 @@ class IsrMembership(BaseChecker):
         if state is None or state.leader < 0 or state.leader in state.isr:
             return
         if self.is_new(LEADER_IN_ISR, name, state.leader, state.partition_epoch):
-            key = name.partition("/")[0]
+            key = key_of(name)
             self.report(
                 LEADER_IN_ISR,
                 f"Broker {state.leader} is the leader of {key} in epoch {state.leader_epoch}, but the "
@@ -276,7 +276,7 @@ class IsrMembership(BaseChecker):
 
     def _empty(self, change: PartitionChange, event: Event) -> None:
         before, after = change.before, change.after
-        key = change.partition.partition("/")[0]
+        key = key_of(change.partition)
         self.compared(NEVER_EMPTY)
         if after is None or after.isr or (before is not None and not before.isr):
             return
@@ -305,7 +305,7 @@ class IsrMembership(BaseChecker):
             epoch = -1 if broker is None else broker.broker_epoch
             if self.is_new(FENCED, name, node, epoch):
                 why = "is not registered" if broker is None else "is fenced" if broker.fenced else "is shutting down"
-                key = name.partition("/")[0]
+                key = key_of(name)
                 self.report(
                     FENCED,
                     f"Broker {node} {why} (broker epoch {epoch}), but the controller's committed ISR of {key} "
@@ -355,7 +355,7 @@ class IsrMembership(BaseChecker):
                 continue
             if all(epoch is not None and epoch < broker.broker_epoch for epoch, proposal in proposed):
                 epoch, proposal = proposed[-1]
-                key = change.partition.partition("/")[0]
+                key = key_of(change.partition)
                 self.report(
                     UNCLEAN,
                     f"The controller committed the ISR {list(after.isr)} for {key} at "

@@ -20,14 +20,14 @@ from fencepost.checkers.kafka.recovery import final_state
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_YET_DUE, Reason
 from fencepost.checkers.state.event_index import NOW
-from fencepost.checkers.state.metadata_view import PartitionMetadata, identity, key_of
+from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 
 EXISTS = Rule(
     "NamedStateExists",

@@ -12,6 +12,7 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.partition_names import key_of
 
 KEEPS_COPIES = Rule(
     "ReassignmentKeepsCopies", "A reassignment removes replicas only once the new ones are in sync.", "KIP-455"
@@ -43,7 +44,7 @@ class Reassignments(BaseChecker):
             removed = original.difference(after.replicas)
             lagging = {*after.replicas}.difference(original, before.isr, after.isr)
             if removed and lagging:
-                key = change.partition.partition("/")[0]
+                key = key_of(change.partition)
                 self.report(
                     KEEPS_COPIES,
                     f"At {seconds(event.time_us)} the replicas of {key} went from "

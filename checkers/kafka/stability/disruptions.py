@@ -20,12 +20,13 @@ from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.deadlines import has_known_timing, timed_rule
 from fencepost.checkers.policy.causes import POSTPONED, TIGHT_TIMING
-from fencepost.checkers.state.metadata_view import BrokerChange, PartitionChange, key_of
+from fencepost.checkers.state.metadata_view import BrokerChange, PartitionChange
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 
 NEEDLESS = timed_rule(
     "NoNeedlessDisruption",

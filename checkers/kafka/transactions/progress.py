@@ -25,7 +25,6 @@ from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, TransactionChecker
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
-from fencepost.checkers.state.metadata_view import key_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.checkers.state.transactions import FinalReadCommitted, Transaction
@@ -34,7 +33,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.plurals import count
 
 #: Errors that the application or its group caused, not the transaction's coordinator or partitions.

@@ -17,7 +17,7 @@ from fencepost.harness.analysis.past import (
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.partition_names import is_partition, topic_of
+from fencepost.histories.partition_names import is_partition, key_of, topic_of
 from fencepost.histories.vocabulary import SECTIONS
 
 _SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
@@ -140,7 +140,7 @@ class Subject:
                 return 1
             is_near = not self.nodes or has_trait(event.f, Trait.SPLITS_CLUSTER) or any(map(self.has_broker, nodes))
             return 0.8 if is_near else 0.4 if nodes else 0
-        key = None if event.key is None else event.key.partition("/")[0]
+        key = None if event.key is None else key_of(event.key)
         about = [record_partition(one) for _, one in records_of(event) if self.has_record(one)]
         if about or key in self.keys or key in self.topics:
             return 0.7 if self.further.issuperset(about or [key]) else 1

@@ -10,6 +10,7 @@ from fencepost.harness.text.words import joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.plurals import count
 
 #: A healthy node reacts well within this time.
@@ -113,7 +114,7 @@ def log_append(past: Past, event: ev.LogAppend) -> Iterator[Remark]:
 
 
 def log_shortened(past: Past, event: ev.DiskLost | ev.LogTruncate | ev.LogOpened) -> Iterator[Remark]:
-    logs = past.logs(event.key.partition("/")[0])
+    logs = past.logs(key_of(event.key))
     before, after = (logs.at(index).of(event.node) for index in (event.index - 1, event.index))
     committed = logs.at(event.index).committed
     lost = sum(before.at(offset) is committed.at(offset) for offset in range(after.end, min(before.end, committed.end)))
