@@ -114,7 +114,8 @@ def test_outcomes_are_kept_apart() -> None:
         drops["append_as_leader", "self._observe_leader_append(batch)"]: Outcome.CAUGHT,
         drops["append_as_follower", "self._append(batch)"]: Outcome.UNKNOWN,
         drops[
-            "complete_waiting", "self._observe('produce-answered', value, leader_epoch=self.leader_epoch)"
+            "complete_waiting",
+            "self.waiting = [entry for entry in self.waiting if self.high_watermark < entry.required_offset]",
         ]: Outcome.SURVIVED,
         drops["append_as_leader", "self._flush_if_due()"]: Outcome.UNCHANGED,
         drops["_flush_if_due", "self.log.flush()"]: Outcome.UNREACHED,

@@ -274,7 +274,7 @@ def test_librdkafka_writes_twice_despite_idempotence(fencepost: Command) -> None
         sys.executable,
         folder / "producer.py",
     )
-    assert (code, "under another producer id or epoch" in out) == (1, True)
+    assert (code, "--accept librdkafka-new-epoch" in out) == (1, True)
 
 
 @pytest.mark.soak
