@@ -7,6 +7,9 @@ starts at offset 9. The next follower that asks where epoch 3 ends would keep tw
 
 *GroupStateMatchesLog.* Example: a coordinator loads a group twice and keeps a member of the older record.
 
+*GroupStateMatchesLog*, *TxnStateMatchesLog.* A coordinator can outlive its log, if that is deleted or its directory is
+wiped. Its state is counted as not checked until it loads the partition again.
+
 *TxnStateMatchesLog.* Example: the record of a decision lacks the next producer id, so a failover would forget that id.
 
 *LogStateMatchesLog.* The producer state of a compacted log is counted as `not-observed`, because a replica may or may
@@ -29,6 +32,7 @@ from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of, topic_id_of
 
 LOG_STATE = Rule(
     "LogStateMatchesLog",
@@ -78,7 +82,7 @@ class DerivedFromLogs(RowChecker):
         self._batches = ProducerBatches()
         #: log -> its end offset at an expiry -> the expired producers. A replica that replays its log has them again.
         self._expired: dict[ReplicaLog, dict[int, list[int]]] = {}
-        #: (broker, partition) for each log that was deleted since that broker last loaded it as a coordinator
+        #: (broker, partition) for each log that was deleted or wiped since that broker last loaded it as a coordinator
         self._deleted: set[tuple[int, str | None]] = set()
         #: (broker, partition) -> the topic id of the log that it opened last
         self._topic_ids: dict[tuple[int | None, str | None], str] = {}
@@ -109,6 +113,12 @@ class DerivedFromLogs(RowChecker):
     def _on_stopped(self, event: ev.ReplicaStopped) -> None:
         if event.deleted:
             self._deleted.add((event.node, event.key))
+
+    @handles()
+    def _on_disk_lost(self, event: ev.DiskLost) -> None:
+        place = event.node, key_of(event.key)
+        if event.wiped and self._topic_ids.get(place) == topic_id_of(event.key):
+            self._deleted.add(place)
 
     @handles()
     def _on_loaded(self, event: ev.CoordinatorLoaded | ev.TxnCoordinatorLoaded) -> None:

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 from checked_history import broken_rules, result_of
-from partition_history import PartitionHistory
+from partition_history import KEY, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 
@@ -198,3 +198,16 @@ def test_a_coordinator_whose_log_was_deleted_is_checked_from_its_next_load(is_lo
     if is_loaded_again:
         history.about("coordinator-loaded", 1, {"loaded_to": 0, "log_end_offset": 0}, coordinator_epoch=2)
     assert broken(history, what="consumer groups", rows={"g#group": "e2[]"}) == expected
+
+
+@pytest.mark.parametrize(
+    ("node", "topic_id", "is_loaded_again", "is_checked"),
+    [(1, TOPIC_ID, False, False), (1, TOPIC_ID, True, True), (2, TOPIC_ID, False, True), (1, "former", False, True)],
+)
+def test_a_wiped_directory_excuses_only_its_own_coordinator(node, topic_id, is_loaded_again, is_checked) -> None:
+    history = PartitionHistory()
+    history.observe("disk-lost", node, f"{KEY}/{topic_id}", {"from_offset": 0, "end_offset": 0, "wiped": True})
+    if is_loaded_again:
+        history.about("coordinator-loaded", 1, {"loaded_to": 0, "log_end_offset": 0}, coordinator_epoch=2)
+    rules = broken(history, what="groups", offset=0, rows={"latest offset/g/a-1": "3"})
+    assert rules == (["GroupStateMatchesLog"] if is_checked else [])
