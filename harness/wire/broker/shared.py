@@ -12,6 +12,7 @@ from fencepost.harness.wire.security.vault import FROM_PASSWORD, Stored, Vault
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, WireSpec
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.releases import TABLE
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.protocol.group import TopicPartition
@@ -41,6 +42,7 @@ class SharedContext:
 
     def __init__(self, spec: WireSpec, config: EffectiveConfig, versions: Mapping[int, range]) -> None:
         self.mode = spec.run.mode
+        self.release = TABLE["4.1" if self.mode == "kraft" else "3.9"]
         self.limits = spec.limits
         self.config = config.kafka
         self.properties = {**config.properties, **WIRE_PROPERTIES, **spec.properties}

@@ -47,7 +47,7 @@ def handle_authenticate(call: Call) -> None:
         call.respond(error_code=ILLEGAL_SASL_STATE, error_message=message)
     elif login.mechanism not in ("", login.wanted):
         refuse(call, f"it logged in with {login.mechanism}, and then with {login.wanted}")
-    elif outcome.has_failed:
+    elif outcome.has_failed or (outcome.repeats_nonce and call.context.release.demands_equal_nonce):
         stage = "re-authentication" if login.mechanism else "authentication"
         general = f"Authentication failed during {stage} due to invalid credentials with SASL mechanism {login.wanted}"
         response = {} if is_bare else {"error_code": _FAILED, "error_message": outcome.message or general}
@@ -68,4 +68,9 @@ def handle_authenticate(call: Call) -> None:
 def _why(outcome: Outcome, mechanism: str) -> str:
     if outcome.user is None:
         return f"a login with {mechanism} named no user of the cluster; check the client's user name and --user"
+    if outcome.repeats_nonce:
+        return (
+            f"the client repeats its nonce in {mechanism}, which Kafka 4 refuses; if it uses librdkafka, "
+            "upgrade that to 2.6.1 or later"
+        )
     return f"the login of {outcome.user!r:.60} with {mechanism} was refused; check the client's password and --user"

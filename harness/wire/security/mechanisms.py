@@ -31,12 +31,14 @@ class Outcome(NamedTuple):
     has_failed: the login is refused.
     message: Kafka's words for that, unless they are the general ones.
     is_complete: the client has proved that it is `user`.
+    repeats_nonce: it has put its own nonce in front of the server's, which only some releases accept.
     """
 
     user: str | None = None
     has_failed: bool = False
     message: str | None = None
     is_complete: bool = False
+    repeats_nonce: bool = False
 
 
 class ScramCredential(NamedTuple):
@@ -99,7 +101,6 @@ class ScramLogin:
 
     def _final(self, token: bytes, credential: ScramCredential) -> tuple[Outcome, bytes]:
         found, digest = _CLIENT_FINAL.fullmatch(token), SCRAM[self._mechanism]
-        # librdkafka before 2.6.1 repeats its own nonce in front.
         if found is None or not found[2].endswith(self._nonce):
             return Outcome(self._user, True), b""
         transcript = self._transcript + found[1]
@@ -111,4 +112,4 @@ class ScramLogin:
         if not hmac.compare_digest(base64.b64encode(proof), found[3]):
             return Outcome(self._user, True), b""
         answer = b"v=" + base64.b64encode(hmac.digest(server_key, transcript, digest))
-        return Outcome(self._user, is_complete=True), answer
+        return Outcome(self._user, is_complete=True, repeats_nonce=found[2] != self._nonce), answer

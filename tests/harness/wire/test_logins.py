@@ -94,6 +94,17 @@ def test_a_user_of_the_spec_can_use_scram_with_bare_tokens(mechanism: str) -> No
     assert [(one["user"], len(one["credential_infos"])) for one in described] == [("alice", 2), ("bob", 2)]
 
 
+@pytest.mark.parametrize(("mode", "error"), [("kraft", "SASL_AUTHENTICATION_FAILED"), ("zk", None)])
+def test_only_kafka_4_refuses_a_repeated_nonce(mode: str, error: str | None) -> None:
+    cluster = secured(mode=mode)
+    connection = cluster.connect(1)
+    connection.ask("sasl_handshake", 1, mechanism="SCRAM-SHA-256")
+    challenge = connection.ask("sasl_authenticate", 2, auth_bytes=scram_first("alice"))["auth_bytes"]
+    final, _ = scram_final("SCRAM-SHA-256", "alice", PASSWORD, challenge, repeated=b"clientnonce")
+    assert connection.ask("sasl_authenticate", 2, auth_bytes=final)["error_code"] == error
+    assert any("2.6.1" in why for why in cluster.execution.context.shut_out) == (error is not None)
+
+
 @pytest.mark.parametrize("users", [USERS, {}])
 def test_no_split_of_a_login_gets_into_the_recording(users: dict[str, str]) -> None:
     cluster, token = secured(users=users), plain_token("alice", PASSWORD)

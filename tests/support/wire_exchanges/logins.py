@@ -25,11 +25,16 @@ def scram_first(user: str) -> bytes:
     return f"n,,n={user.replace('=', '=3D').replace(',', '=2C')},r=clientnonce".encode()
 
 
-def scram_final(mechanism: str, user: str, password: str, challenge: bytes) -> tuple[bytes, bytes]:
-    """Return the client's last token, and the answer that proves the server (RFC 5802)."""
+def scram_final(
+    mechanism: str, user: str, password: str, challenge: bytes, repeated: bytes = b""
+) -> tuple[bytes, bytes]:
+    """Return the client's last token, and the answer that proves the server (RFC 5802).
+
+    repeated: what the client puts in front of the server's nonce.
+    """
     digest, fields = _DIGESTS[mechanism], dict(part.split(b"=", 1) for part in challenge.split(b","))
     salted = hashlib.pbkdf2_hmac(digest, password.encode(), base64.b64decode(fields[b"s"]), int(fields[b"i"]))
-    start = b"c=biws,r=" + fields[b"r"]
+    start = b"c=biws,r=" + repeated + fields[b"r"]
     said, key = b",".join((scram_first(user)[3:], challenge, start)), hmac.digest(salted, b"Client Key", digest)
     signature = hmac.digest(hashlib.new(digest, key).digest(), said, digest)
     proof = (int.from_bytes(key) ^ int.from_bytes(signature)).to_bytes(len(key))
