@@ -32,6 +32,7 @@ class Anomaly:
     operations: the history indexes of these operations' invocations.
     data: details as plain data: key, values, offsets, the edges of a cycle.
     allowed: why it does not affect the verdict; None if it does.
+    is_undecided: it is allowed only because the history ends too early to tell, so the verdict cannot be valid.
     """
 
     kind: str
@@ -39,6 +40,7 @@ class Anomaly:
     operations: tuple[int, ...]
     data: dict[str, Any] = field(default_factory=dict)
     allowed: str | None = None
+    is_undecided: bool = False
 
     def words(self) -> str:
         """Return the anomaly as text, starting with its name."""

@@ -36,16 +36,14 @@ from fencepost.harness.checking.models import (
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, LineError
 from fencepost.histories.escaping import printable
-from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS, ReadContext
+from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS, ReadContext, ReadGapKind
 from fencepost.histories.foreign.names import NameMapping
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.time_values import NUMBER, WrittenTime
 from fencepost.histories.formats import read_operations
-from fencepost.histories.formats.interval_times import DOUBTFUL_UNITS
-from fencepost.histories.interpretation.invocations import NO_REAL_TIME, with_invocations
-from fencepost.histories.interpretation.negative_answers import NO_WRITE_SEEN
+from fencepost.histories.interpretation.invocations import with_invocations
 from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
-from fencepost.histories.interpretation.order_fields import MISSING_TIMES, account_for_order
+from fencepost.histories.interpretation.order_fields import account_for_order
 from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.pairing import FAIL, Call, Clock, has_only_session_order, pair
 
@@ -170,7 +168,7 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
         outcome.data["words"] = "a violation was found, but the check ended before it could be explained"
     if ended:
         outcome.evidence.gap(ended if outcome.is_read else f"{ended}: the history is not yet read")
-    evidence = Evidence.combined([Evidence({}, dict(reading.left_out), reading.gaps), outcome.evidence])
+    evidence = Evidence.combined([Evidence({}, dict(reading.left_out), list(reading.gaps)), outcome.evidence])
     data = outcome.data
     reasons = evidence.gaps if outcome.violated else evidence.reasons
     if reasons and not outcome.violated and not data.get("undecided") and not data.get("allowed"):
@@ -218,7 +216,7 @@ def _check(
     watch.begin("searching", "configurations")
     _check_calls(request, calls, options, reading, budget, outcome)
     if outcome.violated and reading.has_negative_answers:
-        reading.gaps[:] = [gap for gap in reading.gaps if gap != NO_WRITE_SEEN]
+        reading.withdraw_gaps(ReadGapKind.NO_WRITE_SEEN)
         # The violation stands even if the second check cannot finish.
         with suppress(Exhausted, MemoryError):
             if _passes_without_negative_answers(request, calls, options, reading, budget):
@@ -243,7 +241,7 @@ def _passes_without_negative_answers(
     request: CheckRequest, calls: list[Call], options: dict[str, Any], reading: ReadContext, budget: Budget
 ) -> bool:
     """Check again as with `negative_answers=ignore`. Raises Exhausted if the budget runs out."""
-    ignoring = replace(reading, notes=[], left_out=Counter(), gaps=[], negative_answers=IGNORE_ANSWERS)
+    ignoring = replace(reading, notes=[], left_out=Counter(), kinds_and_gaps=[], negative_answers=IGNORE_ANSWERS)
     outcome = _PartialReport({})
     _check_calls(request, calls, options, ignoring, budget, outcome)
     budget.spend(0)
@@ -297,7 +295,7 @@ def _check_options(request: CheckRequest) -> dict[str, Any]:
 def _calls(request: CheckRequest, options: dict[str, Any], reading: ReadContext, watch: ProgressListener) -> list[Call]:
     lines = _watched(_lines(request, reading), reading, watch)
     if has_only_session_order(lines):
-        reading.gaps.append(_NO_TIMES)
+        reading.gap(_NO_TIMES, ReadGapKind.REAL_TIME)
     account_for_order(lines, fields_read(request.model, options), reading)
     try:
         calls = pair(lines, request.name, reading.notes)
@@ -409,8 +407,7 @@ def _anomalies(
     outcome.violated, outcome.evidence = bool(report.kinds), report.evidence
     reading.left_out["failed operations"] += sum(call.type == FAIL for call in answered)
     if not needs_real_time(request.model, options):
-        about_time = (NO_REAL_TIME, MISSING_TIMES, DOUBTFUL_UNITS, _NO_TIMES)
-        reading.gaps[:] = [gap for gap in reading.gaps if gap not in about_time]
+        reading.withdraw_gaps(ReadGapKind.REAL_TIME)
     data = report.to_json()
     del data["verdict"]
     anomalies = data.pop("anomalies")

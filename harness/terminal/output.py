@@ -37,9 +37,12 @@ def warn_unstored(lines: Iterable[str | None]) -> None:
         say(f"fencepost: {line}", err=True)
 
 
-def replay_line(run_directory: str) -> str:
-    """Return the command that replays a stored run."""
-    return f"fencepost replay {shlex.quote(run_directory)}"
+def replay_line(run_directory: str, can_replay: bool = True) -> str:
+    """Return the command that replays a stored run.
+
+    can_replay: False for a run that was stored without its records. The command then checks its history again.
+    """
+    return f"fencepost {'replay' if can_replay else 'check'} {shlex.quote(run_directory)}"
 
 
 def debug_line(replay: str) -> str:

@@ -63,9 +63,9 @@ def prepare(deployment: Deployment, output: int | None, run: Run, watch: Progres
         run_setup(cluster, None if run.is_quiet else output, watch)
         with cluster.server.locked() as execution:
             topics, requests = topics_of(execution), execution.gateway.application_requests()
-        lacks = dict.fromkeys(what for request, what in _NOT_COPIED.items() if request in requests)
+        uncopied = dict.fromkeys(what for request, what in _NOT_COPIED.items() if request in requests)
         failures = [
-            f"--setup {what}, which virtual time cannot copy; run the application in real time" for what in lacks
+            f"--setup {what}, which virtual time cannot copy; run the application in real time" for what in uncopied
         ]
         if failures := cluster.course.failures or failures:
             return Prepared(failures=failures, output=cluster.course.output)

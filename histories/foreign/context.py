@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from fencepost.histories.foreign.names import NameMapping
@@ -11,6 +12,16 @@ from fencepost.histories.foreign.names import NameMapping
 CHECK_ANSWERS, IGNORE_ANSWERS = "check", "ignore"
 #: The key of `left_out` for etcd's watches, unless the model reads them.
 WATCH_FILES = "files of watches"
+
+
+class ReadGapKind(Enum):
+    """What a gap of the reading is about. A check withdraws the kinds that do not concern it."""
+
+    #: The real-time order of the operations is not known. Some models do not need it.
+    REAL_TIME = auto()
+    #: No read saw a write. That needs no mention beside a violation.
+    NO_WRITE_SEEN = auto()
+    OTHER = auto()
 
 
 class WatchEvent(NamedTuple):
@@ -31,7 +42,7 @@ class ReadContext:
     pace: called every few milliseconds, even while a pipe is idle. It raises to stop the reading. None means no limits.
     notes: messages for the user about how the history was interpreted.
     left_out: counts of things that were skipped because they prove nothing. The keys are plural nouns.
-    gaps: reasons why the history cannot be valid, even if no violation is found.
+    kinds_and_gaps: each of `gaps` with its kind.
     negative_answers: the user's option of that name, or None.
     has_negative_answers: the model got an answer that `negative_answers=ignore` would leave out.
     usual_model: the model for which the format is made, if there is one.
@@ -47,7 +58,7 @@ class ReadContext:
     pace: Callable[[], None] | None = None
     notes: list[str] = field(default_factory=list)
     left_out: Counter[str] = field(default_factory=Counter)
-    gaps: list[str] = field(default_factory=list)
+    kinds_and_gaps: list[tuple[ReadGapKind, str]] = field(default_factory=list)
     negative_answers: str | None = None
     has_negative_answers: bool = False
     usual_model: str | None = None
@@ -58,6 +69,19 @@ class ReadContext:
     time_like_fields: list[Any] = field(default_factory=list)
     probable_process: Any = None
     watch_events: list[WatchEvent] = field(default_factory=list)
+
+    @property
+    def gaps(self) -> tuple[str, ...]:
+        """The reasons why the history cannot be valid, even if no violation is found."""
+        return tuple(message for _, message in self.kinds_and_gaps)
+
+    def gap(self, message: str, kind: ReadGapKind = ReadGapKind.OTHER) -> None:
+        """Add a reason why the history cannot be valid."""
+        self.kinds_and_gaps.append((kind, message))
+
+    def withdraw_gaps(self, kind: ReadGapKind) -> None:
+        """Remove the gaps of one kind."""
+        self.kinds_and_gaps[:] = [gap for gap in self.kinds_and_gaps if gap[0] is not kind]
 
     def note(self, words: str) -> None:
         """Add a note, unless it is already there."""

@@ -11,6 +11,7 @@ from decimal import Decimal
 from itertools import pairwise
 from typing import Any
 
+from fencepost.histories.foreign.context import ReadGapKind
 from fencepost.histories.foreign.time_names import CALL, DURATION, EVENT, RETURN, SECOND_NS, time_name
 from fencepost.histories.foreign.time_values import NUMBER, WITH_UNIT, parse_time, unix_unit
 from fencepost.histories.formats.source import Lines
@@ -25,7 +26,7 @@ _OTHER_UNIT_RATIO = 1_000
 _LONG_RATIO = 100
 #: Fewer operations say nothing about units.
 _FEWEST = 3
-DOUBTFUL_UNITS = (
+_DOUBTFUL_UNITS = (
     "the operations last so long that their two times may have different units, so real-time order was hardly "
     "checked; give both names a unit, such as start_s and end_ms, or start_s and latency_ms"
 )
@@ -98,7 +99,7 @@ class IntervalTimes:
         If neither names its unit, the operations may really be that long. That only rules out the verdict valid.
         """
         if (self._far_returns or 0) >= _FEWEST or _are_too_long(self._lengths):
-            self._lines.reading.gaps.append(DOUBTFUL_UNITS)
+            self._lines.reading.gap(_DOUBTFUL_UNITS, ReadGapKind.REAL_TIME)
         if self._units_differ:
             raise self._lines.error(
                 f"every return is at least {_OTHER_UNIT_RATIO} times its call, and only one of their names has a unit; "

@@ -36,4 +36,4 @@ def read_run_history(lines: Lines) -> Iterator[HistoryOp]:
             event.epochs or {},
             lines.number,
         )
-    lines.reading.gaps.append("the history has no last line: the run was interrupted, or the file is truncated")
+    lines.reading.gap("the history has no last line: the run was interrupted, or the file is truncated")

@@ -10,13 +10,13 @@ from itertools import chain
 from typing import Any
 
 from fencepost.histories.event import INVOKE
-from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.context import ReadContext, ReadGapKind
 from fencepost.histories.foreign.logical_time import SORTED_COMPLETIONS
 from fencepost.histories.foreign.names import normalize_name
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.outcomes import QUERIES
 
-NO_REAL_TIME = "the history has no invocations, so real-time order was not checked"
+_NO_REAL_TIME = "the history has no invocations, so real-time order was not checked"
 #: Functions whose completion repeats the argument. `_BARE` has the functions without an argument.
 _REPEATING = frozenset(
     {
@@ -61,7 +61,7 @@ def with_invocations(ops: Iterable[HistoryOp], reading: ReadContext) -> Iterator
         op._replace(time=None, process=f"operation {op.index}" if op.process is None else op.process) for op in clients
     ]
     if len({op.process for op in clients}) > 1:
-        reading.gaps.append(NO_REAL_TIME)
+        reading.gap(_NO_REAL_TIME, ReadGapKind.REAL_TIME)
     return chain(_invoked(clients), (op for op in seen if op.process == NEMESIS))
 
 

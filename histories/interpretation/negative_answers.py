@@ -25,7 +25,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS, ReadContext
+from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS, ReadContext, ReadGapKind
 from fencepost.histories.foreign.error_names import Meaning, meaning_of
 from fencepost.histories.notation import literal
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
@@ -33,7 +33,7 @@ from fencepost.histories.pairing import FAIL, INFO, OK, Call
 #: The option's name.
 OPTION = "negative_answers"
 #: The gap of a register whose answers are all negative.
-NO_WRITE_SEEN = "nothing was tested: no read saw any write, so the writes may all be lost"
+_NO_WRITE_SEEN = "nothing was tested: no read saw any write, so the writes may all be lost"
 
 #: Replaces the error of an ignored answer, so that no later step reads it.
 _IGNORED = "ignored"
@@ -118,9 +118,10 @@ class _History:
             answer = call if is_plain else self._answer(call)
             if answer is not None:
                 kept.append(answer)
-        self._reading.gaps += self._gaps.values()
+        for gap in self._gaps.values():
+            self._reading.gap(gap)
         if self._saw_no_write():
-            self._reading.gaps.append(NO_WRITE_SEEN)
+            self._reading.gap(_NO_WRITE_SEEN, ReadGapKind.NO_WRITE_SEEN)
         return kept
 
     def _answer(self, call: Call) -> Call | None:

@@ -22,7 +22,7 @@ from typing import Any
 
 from fencepost.histories.errors import LineError
 from fencepost.histories.event import INFO, INVOKE
-from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.context import ReadContext, ReadGapKind
 from fencepost.histories.foreign.names import MODEL_FIELDS, words_of
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 from fencepost.histories.foreign.time_names import DURATION, EVENT, OTHER, SECOND_NS, time_name
@@ -30,7 +30,7 @@ from fencepost.histories.foreign.time_values import NUMBER, parse_time, unix_uni
 from fencepost.histories.notation import literal
 from fencepost.histories.suggestions import ignoring
 
-MISSING_TIMES = (
+_MISSING_TIMES = (
     "some lines have no time, and the order of the lines may not be real time, so real-time order was not "
     "checked; give each line a time"
 )
@@ -203,7 +203,7 @@ def _check_missing_times(lines: Sequence[HistoryOp], reading: ReadContext) -> No
         if _first_step_back(times) is not None or (
             _is_joined(lines) and timeless - {line.process for line, _ in times}
         ):
-            reading.gaps.append(MISSING_TIMES)
+            reading.gap(_MISSING_TIMES, ReadGapKind.REAL_TIME)
 
 
 def _check_split_time(lines: Sequence[HistoryOp], name: Any, reading: ReadContext) -> None:

@@ -57,7 +57,7 @@ def test_a_stored_run_can_be_checked_replayed_and_converted(command: Command, na
 def test_a_schedule_opens(command: Command) -> None:
     for schedule in ("store/schedule.json", "store/kraft-1/spec.json"):
         code, _, err = command("run", "--seed", 1, "--duration", "2s", "--schedule", schedule)
-        assert code in (0, 1), err
+        assert code == 0, err
 
 
 def test_a_soak_log_can_be_resumed() -> None:

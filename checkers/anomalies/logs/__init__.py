@@ -125,7 +125,7 @@ def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
         )
     elif not any(view.polled.values()) and all(anomaly.allowed is not None for anomaly in found):
         evidence.gap("nothing was tested: no poll returned a record")
-    elif any(anomaly.allowed == NO_FINAL_POLL for anomaly in found):
+    elif any(anomaly.is_undecided for anomaly in found):
         evidence.gap(
             f"some records were never polled, but {NO_FINAL_POLL}: end the test with polls of every log, or "
             "give --option final_polls=no"

@@ -72,6 +72,7 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
                 "values": [plain_value(record.value) for record in records[:KEPT_VALUES]],
             },
             view.contract.unseen or (None if is_due else NO_FINAL_POLL),
+            is_undecided=not (view.contract.unseen or is_due),
         )
 
 
@@ -86,7 +87,8 @@ def torn_transactions(view: LogView) -> Iterator[Anomaly]:
         missing = _never_polled(view, operation) if seen else []
         if seen and missing:
             (seen_key, record), key = seen, missing[0][0]
-            reader = view.polled[seen_key][record.value]
+            reader, is_due = view.polled[seen_key][record.value], view.precedes_final_poll(operation)
+            permitted = view.contract.unseen or view.contract.uncommitted_reads
             yield Anomaly(
                 "torn-transaction",
                 f"{operation.words()} committed, because {reader.words()} polled its {record.words()} of log "
@@ -98,9 +100,8 @@ def torn_transactions(view: LogView) -> Iterator[Anomaly]:
                     "count": len(missing),
                     "missing": [[log, plain_value(lost.value)] for log, lost in missing[:KEPT_VALUES]],
                 },
-                view.contract.unseen
-                or view.contract.uncommitted_reads
-                or (None if view.precedes_final_poll(operation) else NO_FINAL_POLL),
+                permitted or (None if is_due else NO_FINAL_POLL),
+                is_undecided=not (permitted or is_due),
             )
 
 

@@ -112,12 +112,12 @@ def _lost(
             "them, so end the test by draining the queue"
         )
     check.evidence.check("missing elements", total)
-    doubt = f" (indeterminate dequeues explain at most {len(unclear)} of {total} such elements)" if unclear else ""
+    caveat = f" (indeterminate dequeues explain at most {len(unclear)} of {total} such elements)" if unclear else ""
     for element in lost:
         call = enqueues[element]
         yield Anomaly(
             "lost",
-            f"{literal(element)} was enqueued by {named(call)} and never came out{doubt}",
+            f"{literal(element)} was enqueued by {named(call)} and never came out{caveat}",
             (call.index,),
             {"element": plain_value(element)},
         )

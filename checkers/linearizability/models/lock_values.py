@@ -34,7 +34,7 @@ def add_gaps_of_owners(calls: Sequence[Call], reading: ReadContext) -> None:
     shared = [same for same in by_value.values() if len({call.process for call in same}) > 1]
     for same in shared:
         if (first := _first_intrusion(same)) is not None:
-            reading.gaps.append(
+            reading.gap(
                 f"line {first.line}: several processes use the lock as the owner "
                 f"{literal(first.argument):.40}, so exclusion "
                 f"between them was not tested; {_IF_NAME}; if it names the owner, add --field value={OWNER}"
@@ -57,7 +57,7 @@ def add_gaps_of_values(calls: Sequence[Call], reading: ReadContext) -> None:
         lock = hashable(call.key), hashable(call.argument)
         holds[lock] += 1 if call.f == "acquire" else -1
         if holds[lock] > 1:
-            reading.gaps.append(
+            reading.gap(
                 f"line {call.line}: {literal(call.argument):.40} is acquired again without a release of that value; "
                 f"{_IF_NAME}; if it means nothing, add --field value=ignore"
             )

@@ -79,7 +79,7 @@ class Reader:
                     reading.left_out[f"arguments of {call.f}"] += 1
         if self.refine is not None:
             self.refine(operations, reading)
-        operations.gaps = reading.gaps[earlier:]
+        operations.gaps = list(reading.gaps[earlier:])
         return operations
 
     def name_of(self, f: str) -> str | None:

@@ -123,11 +123,7 @@ class ApplicationResult:
                     for file, write in files.items():
                         writer.add(file, write)
                 directory = writer.finish(kept, "fencepost replay" if with_records else "fencepost check")
-            replay = output.replay_line(str(directory))
-            stored = {
-                "run_directory": str(directory),
-                "replay": replay if with_records else replay.replace(" replay ", " check ", 1),
-            }
+            stored = {"run_directory": str(directory), "replay": output.replay_line(str(directory), with_records)}
             data |= stored
             write_report(CheckedRun(directory, kept | stored, run.header, run.events))
         except FencepostError as error:

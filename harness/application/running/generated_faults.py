@@ -176,8 +176,8 @@ class _Episodes:
             table.append(("lost-instance", 7, chain(self._hit_instance, sometimes(self._again, 1, 4))))
         if self._of_protocol:
             table.append(("wrong-answers", 10, repeat(self._answer, 1, 3)))
-        if self._of_protocol and (troubles := [one for one in (DISCONNECT, LAG, CRASH) if one in effects]):
-            table.append(("answers-to-retries", 5, chain(hit(*troubles), repeat(self._answer, 1, 2))))
+        if self._of_protocol and (causes := [one for one in (DISCONNECT, LAG, CRASH) if one in effects]):
+            table.append(("answers-to-retries", 5, chain(hit(*causes), repeat(self._answer, 1, 2))))
         if self._of_calls:
             table.append(("failing-dependency", 10, repeat(self._hit_calls, 1, 3)))
         return table

@@ -192,8 +192,8 @@ class ScheduleRunner:
             return [failed]
         outcomes: list[Outcome] = []
         planned = [one for schedule in schedules for one in self.reference.aimed(self.plan, schedule)]
-        for number, (schedule, lacking) in enumerate(planned):
-            if (why := lacking or self._certain_lack(schedule, outcomes)) is not None:
+        for number, (schedule, not_applicable) in enumerate(planned):
+            if (why := not_applicable or self._why_not_tried(schedule, outcomes)) is not None:
                 outcomes.append(Outcome(schedule.title, None, not_applicable=why))
                 continue
             title = f"scenario {number + 1} of {len(planned)}: {schedule.title}"
@@ -246,7 +246,7 @@ class ScheduleRunner:
         )
         return first if first.verdict == "invalid" or (first.verdict == "unknown" and is_useless) else None
 
-    def _certain_lack(self, schedule: Schedule, earlier: Sequence[Outcome]) -> str | None:
+    def _why_not_tried(self, schedule: Schedule, earlier: Sequence[Outcome]) -> str | None:
         """Return why one of `all` is not even tried: it would take long or mislead, and cannot happen all the same."""
         if not schedule.is_optional:
             return None

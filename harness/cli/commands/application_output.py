@@ -87,8 +87,7 @@ def shrunk_data(one: Reduced | None, original: str | None) -> dict[str, Any] | N
     except InputError:
         return None
     violations = sorted(data["violations"], key=lambda violation: violation["rule"] != one.rule)
-    replay = output.replay_line(directory)
-    replay = replay if data["application"]["has_records"] else replay.replace(" replay ", " check ", 1)
+    replay = output.replay_line(directory, data["application"]["has_records"])
     return data | {"violations": violations, "run_directory": directory, "replay": replay}
 
 

@@ -103,8 +103,8 @@ def _print(grid: Grid, conclusion: Conclusion, page: Path | None, verbose: bool)
     totals = f": {count(len(grid.cells), 'case')}: {grid.totals_words()}."
     several = f" The failures have {len(causes)} causes." if len(causes) > 1 else ""
     screen.heading((verdict.upper(), output.COLOURS[verdict]), totals, several)
-    troubles = len(causes) or int(verdict == "unknown")
-    for line in words.grid_lines(grid.rows(), None if verbose else _ROWS[min(troubles, len(_ROWS) - 1)]):
+    findings = len(causes) or int(verdict == "unknown")
+    for line in words.grid_lines(grid.rows(), None if verbose else _ROWS[min(findings, len(_ROWS) - 1)]):
         screen.table_row(line, hang=4)
     pairs = f"  ({words.PAIRS})" if any(row.has_columns for row in grid.rows()) else ""
     screen.table_row(f"  {words.legend(grid.cells)}{pairs}", hang=2)

@@ -119,7 +119,7 @@ def _read(field: Field, value: Any, where: str) -> Any:
         allowed, short = field.type.allowed, field.name.removesuffix("_us")
         if short != field.name and type(value) is not int:
             allowed = f'whole microseconds; or write "{short}" with a unit, such as "1.5s"'
-        elif isinstance(value, str) and value.isdecimal() and "whole number" in allowed:
+        elif isinstance(value, str) and value.isdecimal() and field.type.is_number:
             allowed += ", without quotes"
         raise InputError(f"{where}: {field.name} is {value!r:.60}; it must be {allowed}") from None
 

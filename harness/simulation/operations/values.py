@@ -24,10 +24,12 @@ class ValueType(NamedTuple):
 
     allowed: the allowed values in words.
     read: returns the stored form, or raises WrongValueError.
+    is_number: a text of digits is only wrong because of its quotes.
     """
 
     allowed: str
     read: Callable[[Any], Any]
+    is_number: bool = False
 
 
 def _checked(allowed: str, is_allowed: Callable[[Any], object]) -> ValueType:
@@ -42,7 +44,7 @@ def _checked(allowed: str, is_allowed: Callable[[Any], object]) -> ValueType:
 def whole(low: int, high: int) -> ValueType:
     """A whole number in this range. A bool is none."""
     allowed = f"a whole number from {low}" + (f" to {high}" if high < _MAX_ID else "")
-    return _checked(allowed, lambda value: type(value) is int and low <= value <= high)
+    return _checked(allowed, lambda value: type(value) is int and low <= value <= high)._replace(is_number=True)
 
 
 def time_from(low_us: int) -> ValueType:

@@ -162,7 +162,7 @@ def test_a_crash_of_the_model_is_unknown_and_stored(monkeypatch, tmp_path):
 
     monkeypatch.setattr(Execution, "run_to_end", fail)
     result = runs.run(SPEC_OF_ALL)
-    assert result.verdict in ("unknown", "invalid")
+    assert result.verdict == "unknown"
     assert result.crash is not None
     assert result.crash.words().startswith("the model crashed at 1.000 s: KeyError: 'surprise' in ")
     directory = runs.store_run(result, tmp_path)

@@ -188,6 +188,6 @@ def _account_for_fields(results: Sequence[Found | StepResult], reading: ReadCont
     ):
         missing = values.count(None)
         if 0 < missing < len(values):
-            reading.gaps.append(f"{name} is missing {count(missing, 'time')}, although other responses have it")
+            reading.gap(f"{name} is missing {count(missing, 'time')}, although other responses have it")
         elif missing:
             reading.note(f"the responses have no {name}, so that is not checked")

@@ -74,7 +74,7 @@ def test_an_accepted_bug_hides_no_other_failure(outputs: str, expected: object) 
 
 
 @pytest.mark.parametrize(("other", "set_aside"), [(GapKind.UNFINISHED, 1), (GapKind.CRASH, 0)])
-def test_an_accepted_run_is_counted_unless_it_has_another_trouble(other: GapKind, set_aside: int) -> None:
+def test_an_accepted_run_is_counted_unless_it_has_another_gap(other: GapKind, set_aside: int) -> None:
     series = Series(OF_SCENARIOS)
     series.add("unknown", [Gap(other, "other"), Gap(GapKind.ACCEPTED, "accepted")])
     assert (series.set_aside[GapKind.ACCEPTED], series.conclude().verdict) == (set_aside, "unknown")
