@@ -8,9 +8,35 @@ default, as in the histories of earlier releases. `lacking` says which fields a 
 import inspect
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
-from typing import Any, Self, dataclass_transform
+from typing import Any, Literal, Self, dataclass_transform
 
-_NOTHING: Mapping[str, Any] = MappingProxyType({})
+_NOTHING: Mapping[Any, Any] = MappingProxyType({})
+
+#: The keys of `Header.recovery_us`.
+RecoveryPart = Literal["connections", "quorum", "brokers", "replicas", "groups", "clients"]
+#: The keys of `Header.timing` that code reads. A header has more.
+TimingName = Literal[
+    "broker_heartbeat_interval_us",
+    "broker_session_timeout_us",
+    "controller_quorum_fetch_timeout_us",
+    "controller_quorum_request_timeout_us",
+    "group_consumer_heartbeat_interval_us",
+    "group_consumer_session_timeout_us",
+    "isr_change_check_interval_us",
+    "isr_change_max_delay_us",
+    "leader_imbalance_check_interval_us",
+    "offsets_retention_us",
+    "producer_id_expiration_us",
+    "raft_max_fetch_wait_us",
+    "replica_fetch_backoff_us",
+    "replica_fetch_wait_max_us",
+    "replica_lag_time_max_us",
+    "replica_socket_timeout_us",
+    "request_timeout_us",
+    "transaction_abort_interval_us",
+    "transactional_id_expiration_us",
+    "zookeeper_session_timeout_us",
+]
 
 
 @dataclass_transform(kw_only_default=True, eq_default=False)
@@ -70,13 +96,13 @@ class Header(_TypedObject):
     topic_config: Mapping[str, str] = _NOTHING
     zookeeper_properties: Mapping[str, str] = _NOTHING
     #: The timeouts of `properties`, by the names of the model's configuration.
-    timing: Mapping[str, int] = _NOTHING
+    timing: Mapping[TimingName, int] = _NOTHING
     #: The factor by which the times in `properties` and `timing` were shortened.
     times_divided_by: int = 1
     #: The observations that can occur. None stands for all.
     observations: Sequence[str] | None = None
-    #: The time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
-    recovery_us: Mapping[str, int] = _NOTHING
+    #: The time limits for each part of a recovery.
+    recovery_us: Mapping[RecoveryPart, int] = _NOTHING
     #: At the end of a simulation, how many requests between servers came with an older epoch than their receiver had.
     stale_requests: int = 0
     #: Whether expected losses are tolerated.
@@ -182,7 +208,7 @@ class Header(_TypedObject):
             required += _OF_REAL_KAFKA
         missing = [name for name in required if self.get(name) is None]
         if self.application is not None:
-            missing += [f"application.{name}" for name in _OF_APPLICATIONS if name not in self.application]
+            missing += [f"application.{name}" for name in OF_APPLICATIONS if name not in self.application]
         if self.client is not None:
             missing += [f"client.{name}" for name in _OF_CLIENTS if name not in self.client]
         return missing
@@ -205,7 +231,7 @@ _OF_REAL_KAFKA = (
     *("observations", "voters", "properties", "topic_config"),
     *("producer_properties", "consumer_properties", "workload", "load"),
 )
-_OF_APPLICATIONS = (
+OF_APPLICATIONS = (
     *("pipelines", "allow", "expect", "hosts", "own_client", "first_event", "healed_us", "ended_us"),
     *("must_catch_up", "is_service", "has_verify", "was_stopped", "has_failed", "gaps", "gap_kinds"),
 )

@@ -71,7 +71,7 @@ class Conductor:
         can_fail_over = all(len(one.assigned) > one.min_isr for one in execution.view.replicas().values())
         self._facts = replace(facts, serving=self._serving, can_fail_over=can_fail_over)
         header = execution.header.updated(
-            Header(application=running_facts(execution, course, self._healed_us), client=asdict(self._facts))
+            Header(application=running_facts(execution, course, self._healed_us).to_data(), client=asdict(self._facts))
         )
         self._reports = Reports(header, SharedState(header, Policy(header)))
         draw = Stream(seed, "the broker that stays down")

@@ -5,6 +5,7 @@ A run has five phases: a warm-up, the fault phase, the heal, the recovery period
 
 from dataclasses import dataclass, replace
 
+from fencepost.histories.header import RecoveryPart
 from fencepost.model.configuration.effective import SHORTENED, EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.simulation import Physics
@@ -37,7 +38,7 @@ def steps_us(shape: Shape, effective: EffectiveConfig) -> int:
     return (2 * shape.brokers + shape.controllers) * restart_us
 
 
-def recovery_us(mode: str, effective: EffectiveConfig) -> dict[str, int]:
+def recovery_us(mode: str, effective: EffectiveConfig) -> dict[RecoveryPart, int]:
     """Return the longest time for each part of a recovery. The bounds of all liveness rules are sums of these.
 
     connections: requests time out on the half-open connections that a fault left.

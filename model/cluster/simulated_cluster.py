@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import fields
 from typing import Any, NamedTuple, cast
 
-from fencepost.histories.header import Header
+from fencepost.histories.header import Header, TimingName
 from fencepost.histories.partition_names import split_partition
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import OBSERVATIONS
@@ -369,6 +369,7 @@ class SimulatedCluster(DiskFaults):
     def header(self) -> Header:
         """Return the facts about the cluster that checkers read from the history's header."""
         config = self.config
+        timing = {field.name: getattr(config, field.name) for field in fields(config) if field.name.endswith("_us")}
         return Header(
             controllers=list(self.controllers),
             brokers=list(self.brokers),
@@ -376,7 +377,7 @@ class SimulatedCluster(DiskFaults):
             zookeepers=[],
             clients=list(self.client_ids),
             principals=[client.principal for client in self.clients],
-            timing={field.name: getattr(config, field.name) for field in fields(config) if field.name.endswith("_us")},
+            timing=cast("dict[TimingName, int]", timing),
             observations=self.observations(),
             racks={name: list(ids) for name, ids in self.shape.rack_members().items()} if self.racks else {},
         )

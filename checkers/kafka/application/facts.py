@@ -9,7 +9,10 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.rules import ALLOWANCES
-from fencepost.histories.header import Header
+from fencepost.histories.header import OF_APPLICATIONS, Header
+
+#: The fields that have another name in the header.
+_STORED_AS = {"environment_gap": "doubt"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +35,6 @@ class Facts:
     has_verify: `--verify` was given, so `verified` must be known.
     is_assertion: `verified` stands for an assertion of a test.
     environment_gap: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
-        The header stores it as `doubt`.
     committing: the groups that commit offsets in a run without faults.
     accepted_ids: those of the HTTP requests of a feed that have succeeded; None without such a feed.
     unsure_ids: those of its other requests, which may have taken effect. None is an id that is not known.
@@ -79,9 +81,20 @@ class Facts:
 
     @classmethod
     def of(cls, header: Header) -> Self:
+        """Read the header's `application`. A field that it lacks has its default."""
         stored = header.application or {}
-        given = {**stored, "environment_gap": stored.get("doubt")}
-        return cls(**{item.name: given[item.name] for item in fields(cls) if given.get(item.name) is not None})
+        given = {item.name: stored.get(_STORED_AS.get(item.name, item.name)) for item in fields(cls)}
+        return cls(**{name: value for name, value in given.items() if value is not None})
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the header's `application`. An optional field that has its default is left out."""
+        stored = {}
+        for item in fields(self):
+            value = getattr(self, item.name)
+            is_default = value == item.default or (item.default == () and not value)
+            if value is not None and (item.name in OF_APPLICATIONS or not is_default):
+                stored[_STORED_AS.get(item.name, item.name)] = value
+        return stored
 
     @property
     def topics(self) -> list[tuple[list[str], list[str]]]:

@@ -42,7 +42,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.header import Header
+from fencepost.histories.header import Header, RecoveryPart
 from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
 
 CONTROLLER = timed_rule(
@@ -98,7 +98,7 @@ class DuringFaults(DeadlineChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._limits_us: dict[str, int] = defaultdict(int, header.recovery_us)
+        self._limits_us: dict[RecoveryPart, int] = defaultdict(int, header.recovery_us)
         self._is_zookeeper_mode = header.mode in (ZK, MIGRATION)
         #: The ZooKeeper servers, or the voter set in force and the other sets that some voters still use.
         self._quorums = [tuple(header.zookeepers) if self._is_zookeeper_mode else state.voters.known]
@@ -126,7 +126,7 @@ class DuringFaults(DeadlineChecker):
         self._suspensions: list[tuple[Event, int]] = []
         self._define_deadlines(self._limits_us)
 
-    def _define_deadlines(self, limits_us: dict[str, int]) -> None:
+    def _define_deadlines(self, limits_us: dict[RecoveryPart, int]) -> None:
         self._activation = Deadline(
             CONTROLLER,
             limits_us["brokers" if self._is_zookeeper_mode else "quorum"],

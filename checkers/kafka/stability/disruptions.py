@@ -25,7 +25,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.header import Header
+from fencepost.histories.header import Header, RecoveryPart
 from fencepost.histories.partition_names import key_of
 
 NEEDLESS = timed_rule(
@@ -93,13 +93,14 @@ class Disruptions(BaseChecker):
     ) -> None:
         self._requested_us = event.time_us
 
-    def _are_settled(self, nodes: Collection[int], event: Event, *parts: str) -> bool:
+    def _are_settled(self, nodes: Collection[int], event: Event, *parts: RecoveryPart) -> bool:
         """Whether nothing has ever affected the nodes, or they have had the time for these parts of a recovery."""
         since_us = max(self.state.faults.undisturbed_since(nodes), self._requested_us)
         if since_us > event.time_us or not self._stopping.isdisjoint(nodes):
             return False
         limits_us = self.header.recovery_us
-        return since_us == 0 or event.time_us > since_us + sum(limits_us[part] for part in ("connections", *parts))
+        needed_us = limits_us["connections"] + sum(limits_us[part] for part in parts)
+        return since_us == 0 or event.time_us > since_us + needed_us
 
     # --- the quorum, the ensemble and controllers -------------------------------------------------------------------
 
@@ -128,7 +129,7 @@ class Disruptions(BaseChecker):
     def _servers(self) -> tuple[int, ...]:
         return (*self._zookeepers, *self.state.voters.known)
 
-    def _is_settled(self, event: Event, *nodes: int, parts: tuple[str, ...] = ()) -> bool:
+    def _is_settled(self, event: Event, *nodes: int, parts: tuple[RecoveryPart, ...] = ()) -> bool:
         """Whether these nodes, the quorum or the ensemble, and every recent controller are settled."""
         servers = self._servers()
         controllers = [claim.node for claim in self.state.timeline.all(ev.ControllerClaimed)[-2:]]

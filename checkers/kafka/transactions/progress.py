@@ -32,7 +32,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
-from fencepost.histories.header import Header
+from fencepost.histories.header import Header, TimingName
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.plurals import count
 
@@ -67,7 +67,8 @@ STATE_ERRORS = frozenset(
 _ATTEMPTS = 2
 _REPLICAS = "transaction.state.log.replication.factor"
 #: The name of transaction.abort.timed.out.transaction.cleanup.interval.ms in the header, and its default.
-CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US = "transaction_abort_interval_us", 10_000_000
+CLEANUP_INTERVAL: TimingName = "transaction_abort_interval_us"
+_KAFKAS_CLEANUP_INTERVAL_US = 10_000_000
 
 
 class AfterFaults(TransactionChecker):

@@ -1,6 +1,7 @@
 """Watches the progress of an application while it runs, with the code that later gives the verdict."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.groups import Standing
@@ -76,10 +77,9 @@ class ProgressWatch:
         self._healed_us: list[int] = []
         with server.locked() as execution:
             # A service is assessed as if it were stopped now.
-            facts = running_facts(execution, course, self._healed_us) | {
-                "was_stopped": course.deployment.runs_until_stopped
-            }
-            header = execution.header.updated(Header(application=facts))
+            facts = running_facts(execution, course, self._healed_us)
+            facts = replace(facts, was_stopped=course.deployment.runs_until_stopped)
+            header = execution.header.updated(Header(application=facts.to_data()))
         self._reader = ApplicationReader(header, SharedState(header, Policy(header)))
         self._events = self._inputs = self._active_us = 0
         self._done_us: int | None = None

@@ -1,11 +1,13 @@
 """What the harness knows about an application's run, beside its history. It goes into the history's header."""
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.application.deployment.description import Deployment, Expectations
@@ -153,62 +155,68 @@ class Course:
             self.gaps.append(Gap(GapKind.COMMAND_FAILED, failure))
 
 
-def running_facts(execution: WireExecution, course: Course, healed_us: list[int]) -> dict[str, Any]:
-    """Return what is known while the application runs.
+def running_facts(execution: WireExecution, course: Course, healed_us: list[int]) -> Facts:
+    """Return what the checkers can be told while the application runs.
 
-    healed_us: the times at which the user ended all faults.
+    healed_us: the times at which the user ended all faults. It is not copied, so the caller can add later ones.
     """
-    return {
-        "pipelines": [pipeline.sides for pipeline in course.expected.pipelines],
-        "allow": list(course.expected.allow),
-        "expect": course.expected.expect,
-        "hosts": [host.node_id for host in execution.hosts],
-        "own_client": OWN_CLIENT_ID,
-        "first_event": course.first_event,
-        "last_event": course.last_event,
-        "healed_us": healed_us,
-        "must_catch_up": course.must_catch_up,
-        "is_service": course.deployment.runs_until_stopped,
-        "committing": course.committing or None,
-        "fed": course.deployment.fed or None,
-        "services": [service.name for service in course.deployment.instances if service.name] or None,
-        "recover_within_us": course.expected.recover_within_us,
-        "has_verify": course.expected.verify is not None,
-    }
+    return Facts(
+        pipelines=[pipeline.sides for pipeline in course.expected.pipelines],
+        allow=list(course.expected.allow),
+        expect=course.expected.expect,
+        hosts=[host.node_id for host in execution.hosts],
+        own_client=OWN_CLIENT_ID,
+        first_event=course.first_event,
+        last_event=NEVER if course.last_event is None else course.last_event,
+        healed_us=healed_us,
+        must_catch_up=course.must_catch_up,
+        is_service=course.deployment.runs_until_stopped,
+        committing=course.committing,
+        fed=course.deployment.fed,
+        services=[service.name for service in course.deployment.instances if service.name],
+        recover_within_us=course.expected.recover_within_us,
+        has_verify=course.expected.verify is not None,
+    )
 
 
 def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> Header:
     """Return the header of a finished run. It has keyed hashes, but no id, key or value."""
-    contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
-    ends = [one for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
-    ended_us = ends[-1].time_us if ends else execution.cluster.now_us
-    droppable = [contents.ids_of([record], topic, execution.schemas).found[0] for topic, record in course.droppable]
-    facts = running_facts(execution, course, [one.time_us for one in ends]) | {
-        "gaps": list(kinds),
-        "gap_kinds": kinds,
-        "ended_us": course.ended_us or ended_us,
-        "was_stopped": course.was_stopped,
-        "has_failed": bool(course.failures),
-        "doubt": course.environment_gap,
-        "exits": [list(one) for one in course.exits] or None,
-        "droppable": contents.hashes(droppable) or None,
-        "suspects": [list(one) for one in course.suspects] or None,
-        "accepted": list(course.expected.accepted) or None,
-        "verified": None if course.verification is None else course.verification.code,
-        "is_assertion": (course.verification is not None and course.verification.is_assertion) or None,
-    }
-    for name, ids in (("input_ids", course.input_ids), ("output_ids", course.output_ids)):
-        facts[name] = None if ids is None else contents.hashes_of_texts(ids)
-    if course.deployment.endpoints:
-        facts["accepted_ids"] = contents.hashes_of_texts(course.accepted_ids)
-        facts["unsure_ids"] = contents.hashes_of_texts(course.unsure_ids)
-    if course.baseline is not None:
-        facts["baseline"] = {
-            topic: [contents.hashes(record) for record in records] for topic, records in course.baseline.items()
-        }
     header = Header.of(execution.header)
-    header.application = {name: value for name, value in facts.items() if value is not None}
+    header.application = _final_facts(execution, course, gaps).to_data()
     header.refused_faults = sorted(course.refused)
     header.scheduled_faults -= len(course.refused)
     header.requested_faults = [index for index in header.requested_faults if index not in course.refused]
     return with_claims(header)
+
+
+def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> Facts:
+    contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
+    healed_us = [one.time_us for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
+    droppable = [contents.ids_of([record], topic, execution.schemas).found[0] for topic, record in course.droppable]
+
+    def hashed(ids: Iterable[str] | None) -> list[str] | None:
+        return None if ids is None else list(filter(None, contents.hashes_of_texts(ids)))
+
+    baseline = None
+    if course.baseline is not None:
+        baseline = {topic: list(map(contents.hashes, records)) for topic, records in course.baseline.items()}
+    return replace(
+        running_facts(execution, course, healed_us),
+        gaps=list(kinds),
+        gap_kinds=kinds,
+        ended_us=course.ended_us or (healed_us[-1] if healed_us else execution.cluster.now_us),
+        was_stopped=course.was_stopped,
+        has_failed=bool(course.failures),
+        environment_gap=course.environment_gap,
+        exits=[list(one) for one in course.exits],
+        droppable=contents.hashes(droppable),
+        suspects=[list(one) for one in course.suspects],
+        accepted=list(course.expected.accepted),
+        verified=None if course.verification is None else course.verification.code,
+        is_assertion=course.verification is not None and course.verification.is_assertion,
+        input_ids=hashed(course.input_ids),
+        output_ids=hashed(course.output_ids),
+        accepted_ids=hashed(course.accepted_ids) if course.deployment.endpoints else None,
+        unsure_ids=contents.hashes_of_texts(course.unsure_ids),
+        baseline=baseline,
+    )
