@@ -12,6 +12,8 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 NOT_INJECTED = "not-injected"
 #: These gaps are not worth a line if the run has ended early, or has a violation.
 _CONSEQUENCES = (GapKind.UNSETTLED, GapKind.NO_FAULT)
+#: Nothing that a client does explains these gaps.
+_OF_FENCEPOST = (GapKind.CRASH, GapKind.DAMAGED)
 #: The gaps that a run to its end can have. They cannot explain why a claim was not settled.
 _OF_WHOLE_RUNS = (GapKind.FAULT_MISSED, GapKind.NOT_TRIGGERED, GapKind.IDLE_WORKLOAD, GapKind.NOTHING_RECEIVED)
 
@@ -55,7 +57,9 @@ class Conclusion:
 
 def _telling(gaps: Sequence[Gap], verdict: str) -> list[Gap]:
     """Return the gaps without those that only follow from another gap or from a violation. Crashes come first."""
-    ordered = sorted(dict.fromkeys(gaps), key=lambda gap: gap.kind.reported not in (GapKind.CRASH, GapKind.DAMAGED))
+    ordered = sorted(dict.fromkeys(gaps), key=lambda gap: gap.kind.reported not in _OF_FENCEPOST)
+    if missing := [gap for gap in ordered if gap.kind == GapKind.MISSING_FEATURE]:
+        return [*(gap for gap in ordered if gap.kind.reported in _OF_FENCEPOST), *missing]
     causes = [gap for gap in ordered if gap.kind not in _CONSEQUENCES]
     if verdict == INVALID or any(gap.kind not in _OF_WHOLE_RUNS for gap in causes):
         return causes

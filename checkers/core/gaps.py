@@ -37,6 +37,8 @@ class GapKind(StrEnum):
     NOT_TRIGGERED = "not-triggered"
     #: A case of NOT_CHECKED: the run has met a known bug of a client library that `--accept` names.
     ACCEPTED = "accepted"
+    #: A case of NOT_CHECKED: a client has asked for a feature of Kafka that Fencepost lacks, such as share groups.
+    MISSING_FEATURE = "missing-feature"
 
     @property
     def reported(self) -> "GapKind":
@@ -51,6 +53,7 @@ _CASES = {
     GapKind.NOTHING_RECEIVED: GapKind.NOT_CHECKED,
     GapKind.IDLE_WORKLOAD: GapKind.NOT_CHECKED,
     GapKind.ACCEPTED: GapKind.NOT_CHECKED,
+    GapKind.MISSING_FEATURE: GapKind.NOT_CHECKED,
     GapKind.NO_FAULT: GapKind.FAULT_MISSED,
     GapKind.NOT_TRIGGERED: GapKind.FAULT_MISSED,
 }

@@ -3,6 +3,7 @@
 from docs.generate.markdown import names_in_code, page, table
 from fencepost.harness.wire.broker.api import RELEASES, Api
 from fencepost.harness.wire.requests import APIS
+from fencepost.harness.wire.requests.missing_groups import FEATURES
 
 _REQUESTS = f"""\
 The requests of the [wire protocol](wire-protocol.md), and the [operations](history-format.md) that they record.
@@ -17,7 +18,7 @@ one. An error in both columns is abortable in a transaction. Random schedules ha
 
 
 def render() -> str:
-    apis = [APIS[key] for key in sorted(APIS)]
+    apis = [APIS[key] for key in sorted(APIS) if key not in FEATURES]
     failing = [api for api in apis if api.errors.before]
     errors = [(api.title, names_in_code(api.errors.before), names_in_code(api.errors.after)) for api in failing]
     lasting = [(api.title, names_in_code(api.errors.abortable), names_in_code(api.errors.final)) for api in failing]

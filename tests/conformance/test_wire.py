@@ -22,6 +22,7 @@ from wire_exchanges.peer import Peer
 
 from fencepost.harness.wire.broker.api import RELEASES, request_frames
 from fencepost.harness.wire.requests import APIS
+from fencepost.harness.wire.requests.missing_groups import FEATURES
 
 pytestmark = pytest.mark.conformance
 
@@ -107,6 +108,7 @@ def test_the_stored_logins_are_those_of_kafka() -> None:
 def test_the_offered_versions_are_those_of_one_release(mode: str, version: str) -> None:
     assert version.startswith(RELEASES[mode])
     apis = [frame.api for frame in request_frames(mode).values() if frame.api.title != "AddPartitionsToTxn"]
+    apis = [api for api in apis if api.key not in FEATURES]
     with zipfile.ZipFile(jars_or_skip(version) / f"kafka-clients-{version}.jar") as jar:
         for api in apis:
             text = jar.read(f"common/message/{api.title}Request.json").decode()

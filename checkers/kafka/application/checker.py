@@ -77,6 +77,9 @@ class Application(Guarantees):
             self.gap("the run has no final logs")
             return super().finish()
         losses = self._check_own_writes()
+        if facts.lacks_feature:
+            # Its reads are unknown, and the feature's errors can explain any stall, missing output or failed check.
+            return super().finish()
         progress = self._check_progress(end)
         self._check_pipelines(progress, end)
         self._check_verification(progress, end)
@@ -166,8 +169,8 @@ class Application(Guarantees):
             self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
 
     def counts_restarts(self, topic: str) -> bool:
-        """A pipeline's own rules say what it may write again."""
-        return all(topic not in sinks for _, sinks in self._facts.topics)
+        """A pipeline's own rules say what it may write again. A missing feature can be the cause of a restart."""
+        return not self._facts.lacks_feature and all(topic not in sinks for _, sinks in self._facts.topics)
 
     def cannot_tell_duplicates(self, topic: str, records: int) -> None:
         if self.counts_restarts(topic) and not self._facts.allows(rules.TWICE, topic):

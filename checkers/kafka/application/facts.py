@@ -101,6 +101,11 @@ class Facts:
         """The input and the output topics of each pipeline."""
         return [(_listed(inputs), _listed(outputs)) for inputs, outputs in self.pipelines]
 
+    @property
+    def lacks_feature(self) -> bool:
+        """Whether a client has asked for something of Kafka that Fencepost does not have."""
+        return GapKind.MISSING_FEATURE in self.gap_kinds.values()
+
     def leave_open(self, claims: Claims) -> None:
         """Leave open the claims that the harness knows a gap of: that about the faults, or about the whole run."""
         for message in self.gaps:

@@ -19,6 +19,7 @@ from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
+from fencepost.harness.wire.requests.missing_groups import missing_features
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 
@@ -181,6 +182,8 @@ def running_facts(execution: WireExecution, course: Course, healed_us: list[int]
 
 def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) -> Header:
     """Return the header of a finished run. It has keyed hashes, but no id, key or value."""
+    missing = missing_features(execution.gateway.application_requests())
+    gaps = [*(Gap(GapKind.MISSING_FEATURE, gap) for gap in missing.values()), *gaps]
     header = Header.of(execution.header)
     header.application = _final_facts(execution, course, gaps).to_data()
     header.refused_faults = sorted(course.refused)
