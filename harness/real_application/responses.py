@@ -11,6 +11,7 @@ from fencepost.harness.real_application.batch_names import BatchNames
 from fencepost.harness.wire.broker.api import Outcome, RequestFrame, request_frames
 from fencepost.harness.wire.broker.operations import FENCED
 from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.broker.subjects import topic_of_place
 from fencepost.harness.wire.codec.consumer_protocol import read_assignment
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.histories.event import FAIL, INFO, OK
@@ -29,8 +30,6 @@ class Responses:
 
     def __init__(self, context: SharedContext, names: BatchNames, host: int) -> None:
         self._context, self._names, self._host = context, names, host
-        #: In a fetch session, a request names only the partitions whose offsets have changed (KIP-227).
-        self._fetch_offsets: dict[str, int] = {}
 
     def complete(self, frame: RequestFrame, values: Values) -> Points:
         """Change the values, and return the points."""
@@ -107,16 +106,17 @@ class Responses:
         return {"acknowledged": written, "acknowledged-in-transaction": written if request.transactional_id else []}
 
     def _of_fetch(self, frame: RequestFrame, values: Values) -> Points:
-        for asked in frame.message.topics:
-            name = asked.get("topic") or self._context.name_in(asked)
-            self._fetch_offsets |= {f"{name}-{one.partition}": one.fetch_offset for one in asked.partitions}
+        offsets = {
+            f"{topic_of_place(place, self._context)}-{place.number}": one.fetch_offset
+            for place, one in frame.message.wanted.items()
+        }
         fetched = []
         for topic, partition in self._partitions(values["responses"]):
             key = f"{topic}-{partition['partition_index']}"
             if partition["error_code"] is not None:
                 continue
             found = self._names.batches_in(key, partition["records"] or b"")
-            offset = self._fetch_offsets.get(key, found[0].base_offset if found else partition["high_watermark"])
+            offset = offsets.get(key, found[0].base_offset if found else partition["high_watermark"])
             partition.update(_batches=found, _offset=offset, _is_first=key not in frame.session.fetched)
             frame.session.fetched.add(key)
             if found:

@@ -11,6 +11,7 @@ from typing import Protocol
 
 from fencepost.harness.wire.broker.api import MalformedFrame, RequestFrame, ResponseFrame, request_frames
 from fencepost.harness.wire.broker.call import report_point
+from fencepost.harness.wire.broker.client_sessions import ClientSessions
 from fencepost.harness.wire.broker.denials import Denials
 from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
@@ -98,6 +99,8 @@ class Gateway:
         self._frames = request_frames(context.mode)
         self.denials = Denials()
         self.observers: list[Observer] = [operations, *([self.denials] if context.config.authorizer_class_name else [])]
+        self._fetch_sessions = ClientSessions()
+        self.observers.append(self._fetch_sessions)
         self._faults = faults
         self._connections: dict[int, ClientConnection] = {}
         self._free_channels: list[int] = []
@@ -206,6 +209,7 @@ class Gateway:
             raise UnsupportedRequestError(f"{title} (API {header.api_key}) is not supported")
         if header.version in frame.api.versions:
             request = reader.request(frame.api.name, header.version)
+            self._fetch_sessions.complete(frame.api.title, request, session.broker_id)
             return frame(session, header, request, subjects_of(frame.api.title, request, self._context))
         if header.api_key == API_VERSIONS:
             return frame(session, header._replace(version=0), Message(is_unsupported=True))

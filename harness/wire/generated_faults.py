@@ -3,10 +3,11 @@
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
+from fencepost.harness.wire.broker.fetch_sessions import SESSION_ERRORS
 from fencepost.harness.wire.requests import APIS
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.protocol import CloseIdle, ExpireLogin, Fail, StaleMetadata
+from fencepost.nemesis.kinds.protocol import CloseIdle, EvictFetchSessions, ExpireLogin, Fail, StaleMetadata
 
 PROTOCOL_KINDS = kinds_with(Trait.MEETS_REQUESTS)
 
@@ -38,6 +39,7 @@ def protocol_faults(
     when: Mapping[str, Any],
     duration_us: int,
     follows_fault: bool = False,
+    has_fetch_sessions: bool = False,
 ) -> list[dict[str, Any]]:
     """Return a fault of one of `PROTOCOL_KINDS` with those that it needs; none if the application cannot meet it.
 
@@ -45,6 +47,7 @@ def protocol_faults(
     partitions: those that it uses.
     when: the field `at_us` or `at_point`.
     follows_fault: clients will be recovering from another fault.
+    has_fetch_sessions: its consumers use them.
     """
     fault = {"kind": kind, **when, "duration_us": duration_us}
     titles = [api.title for _, api in sorted(APIS.items()) if api.name in used]
@@ -52,7 +55,9 @@ def protocol_faults(
         # A consumer sends this one only after a leader change, which a run without faults does not have.
         if follows_fault and "Fetch" in titles:
             titles.append("OffsetForLeaderEpoch")
-        return _failure(rng, fault, titles, _RECOVERY_WEIGHTS if follows_fault else _WEIGHTS)
+        return _failure(rng, fault, titles, _RECOVERY_WEIGHTS if follows_fault else _WEIGHTS, has_fetch_sessions)
+    if kind == EvictFetchSessions.name:
+        return [{**fault, **_few_times(rng)}] if has_fetch_sessions else []
     if kind == CloseIdle.name:
         return [{**fault, "delay_us": rng.choice(_IDLE_TIMES_US)}]
     if kind == ExpireLogin.name:
@@ -64,18 +69,24 @@ def protocol_faults(
 
 
 def _failure(
-    rng: RandomSource, fault: dict[str, Any], titles: list[str], weights: Mapping[str, int]
+    rng: RandomSource, fault: dict[str, Any], titles: list[str], weights: Mapping[str, int], has_fetch_sessions: bool
 ) -> list[dict[str, Any]]:
     errors = kafka_errors()
     weighted = [(title, weights.get(title, 1)) for title in titles if title in errors]
     if not weighted:
         return []
     request = rng.weighted(weighted)
-    error, is_applied = rng.choice(errors[request])
-    times = {"times": rng.between(1, 3), "duration_us": _PATIENCE_US} if rng.chance(1, 2) else {}
+    possible = [one for one in errors[request] if has_fetch_sessions or one[0] not in SESSION_ERRORS]
+    error, is_applied = rng.choice(possible)
+    times = _few_times(rng)
     # A client has most to get right if one leader fails while the others succeed.
     fault |= {"target": {"role": "broker"}} if request in _WEIGHTS and rng.chance(1, 3) else {}
     return [{**fault, "request": request, "error": error, "applied": is_applied, "realistic": True, **times}]
+
+
+def _few_times(rng: RandomSource) -> dict[str, int]:
+    """Half of the faults end when they have hit a few requests."""
+    return {"times": rng.between(1, 3), "duration_us": _PATIENCE_US} if rng.chance(1, 2) else {}
 
 
 def _stale_metadata(rng: RandomSource, fault: dict[str, Any], partitions: Sequence[str]) -> list[dict[str, Any]]:

@@ -51,6 +51,7 @@ WIRE_PROPERTIES = {
     "delete.topic.enable": "true",
     "message.max.bytes": "1048588",
     "fetch.max.bytes": "57671680",
+    "max.incremental.fetch.session.cache.slots": "1000",
     "socket.request.max.bytes": "104857600",
     "log.message.timestamp.type": "CreateTime",
     "log.message.timestamp.before.max.ms": "9223372036854775807",

@@ -120,6 +120,21 @@ class CloseIdle(ProtocolKind):
 
 
 @kind
+class EvictFetchSessions(ProtocolKind):
+    """The brokers evict a consumer's fetch session before each incremental fetch (KIP-227).
+
+    That fetch gets FETCH_SESSION_ID_NOT_FOUND, and the consumer must start over with a full one.
+
+    Stands for: more consumers and followers than `max.incremental.fetch.session.cache.slots`.
+    """
+
+    name = "evict-fetch-sessions"
+    may = ("times", "subject", "peers")
+    unmet = "no incremental fetch came; some clients, such as librdkafka, use no fetch sessions"
+    description = "{nodes} evicted fetch sessions"
+
+
+@kind
 class ExpireLogin(ProtocolKind):
     """The SASL sessions of clients expire: a broker closes each connection at its next request (KIP-368).
 

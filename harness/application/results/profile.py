@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.wire.broker.census import has_fetch_sessions
 from fencepost.harness.wire.dependency_calls import POINTS
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -63,6 +64,7 @@ class Profile:
     groups: tuple[WorkingGroup, ...] = ()
     steps: Mapping[tuple[str, int], int] = field(default_factory=dict)
     dependencies: tuple[str, ...] = ()
+    has_fetch_sessions: bool = False
 
     def times_of(self, point: str, instances: Sequence[int] = ()) -> int:
         """Return how often these instances, or all, have reached a point."""
@@ -101,6 +103,7 @@ def profile_of(result: ApplicationResult) -> Profile:
         groups=tuple(_working_groups(requests)),
         steps=_steps(requests) + _calls(events),
         dependencies=tuple(sorted({one.key for one in events if isinstance(one, DependencyCall)})),
+        has_fetch_sessions=has_fetch_sessions(result.course.requests),
     )
 
 

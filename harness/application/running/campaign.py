@@ -26,7 +26,7 @@ from fencepost.harness.search.results import CampaignConfig
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.kinds.protocol import CloseIdle, ExpireLogin, StaleMetadata
+from fencepost.nemesis.kinds.protocol import CloseIdle, EvictFetchSessions, ExpireLogin, StaleMetadata
 
 GENERATED = "generated"
 #: The first runs start one after another. Processes need the most CPU at their start, and would delay the clusters.
@@ -36,6 +36,7 @@ _NEEDS = {
     **dict.fromkeys(kinds_with(Trait.MEETS_CALLS), "a [dependency.NAME] in fencepost.toml"),
     ExpireLogin.name: "clients that log in (--user)",
     StaleMetadata.name: "a client that asks for metadata after a leader has changed",
+    EvictFetchSessions.name: "a consumer that uses fetch sessions",
     CloseIdle.name: "a connection that is idle for a while",
 }
 

@@ -24,7 +24,7 @@ from fencepost.nemesis.generators.selection import ALL, GENERAL, selected_kinds
 from fencepost.nemesis.generators.steps import CRASH, DISCONNECT, LAG, REQUEST, SILENCE
 from fencepost.nemesis.generators.swarm import Swarm, by_effect
 from fencepost.nemesis.kinds.dependencies import SlowCalls
-from fencepost.nemesis.kinds.protocol import Fail, StaleMetadata
+from fencepost.nemesis.kinds.protocol import EvictFetchSessions, Fail, StaleMetadata
 from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND
 
@@ -134,6 +134,7 @@ class _Episodes:
         self._kinds = [one for one in kinds if one not in _CLIENT_KINDS and (one in _BETWEEN_CLIENTS or not stays_down)]
         # Stale metadata comes with the shutdown of a leader.
         of_protocol = [one for one in kinds if one in PROTOCOL_KINDS and not (stays_down and one == StaleMetadata.name)]
+        of_protocol = [one for one in of_protocol if one != EvictFetchSessions.name or profile.has_fetch_sessions]
         self._of_protocol = [(kind, _PROTOCOL_WEIGHTS.get(kind, 1)) for kind in of_protocol]
         self._of_calls = [one for one in kinds if one in _CALL_KINDS and profile.dependencies]
         self._allowed = {*self._kinds, *self._of_calls, *of_protocol, *(kind for kind, _ in self._of_instances)}
@@ -252,8 +253,10 @@ class _Episodes:
             trigger = Trigger(rng.choice((FAULT_BEGAN, FAULT_ENDED)), after=context.earlier[-1].name)
         duration_us = log_uniform(rng, _SESSION_US // 8, rng.choice(self._timeouts_us) * 3 // 2)
         kind, when, faults = rng.weighted(self._of_protocol), {"at_point": trigger.to_data()}, list[Fault]()
-        apis, partitions = self._profile.apis, self._profile.partitions
-        for data in protocol_faults(rng, kind, apis, partitions, when, duration_us, trigger.after is not None):
+        profile, follows_fault = self._profile, trigger.after is not None
+        for data in protocol_faults(
+            rng, kind, profile.apis, profile.partitions, when, duration_us, follows_fault, profile.has_fetch_sessions
+        ):
             faults.append(replace(fault_from_data(data, "generated"), name=context.after(*faults).next_name))
         return faults
 

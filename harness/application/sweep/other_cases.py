@@ -9,6 +9,9 @@ from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Proof, Row
 from fencepost.harness.application.sweep.target import BEYOND_US, Target
+from fencepost.harness.wire.broker.census import has_fetch_sessions
+from fencepost.nemesis.core.events import APPLICATION
+from fencepost.nemesis.kinds.protocol import EvictFetchSessions
 
 Never = Collection[tuple[Unusual, str]]
 #: The longest default of the time after which a client renews its metadata, which is sarama's.
@@ -28,6 +31,25 @@ def restart(target: Target) -> Case | None:
     host = target.hosts()[0]
     run = target.run_at_work([target.stop([host]) | {"target": f"node {host}"}])
     return Case(row=Row(target.name, "instance"), column="restart", what="it is restarted", area=Area.RESTART, run=run)
+
+
+def evictions(target: Target) -> Iterator[Case]:
+    """Yield the cases in which the brokers evict the fetch sessions of its consumers, if they have any."""
+    own = target.deployment.numbers_of(target.name)
+    tallies = {sender: tally for sender, tally in target.watched.course.requests.items() if sender.instance in own}
+    if not (has_fetch_sessions(tallies) and target.times_of("fetched")):
+        return
+    at_work = {"point": f"{APPLICATION}fetched", "peers": target.hosts()}
+    fault = {"kind": EvictFetchSessions.name, "peers": target.hosts(), "duration_us": target.long_us}
+    for column, what, times in (("once", "once", {"times": 1}), ("long", "again and again", {})):
+        yield Case(
+            row=Row(target.name, "fetch-session"),
+            column=f"evicted-{column}",
+            what=f"its fetch session is evicted {what}",
+            area=Area.READ,
+            run=target.run_at_work([fault | times | {"at_point": at_work}]),
+            likelihood=Likelihood.LOW,
+        )
 
 
 def moves(target: Target) -> Iterator[Case]:

@@ -48,6 +48,7 @@ class Planner:
                     yield from request_cases.at_work(target, request)
             yield from call_cases.of_calls(target)
             yield from (case for case in self.restarts if case.row.service == name)
+            yield from other_cases.evictions(target)
             yield from other_cases.moves(target)
             yield from other_cases.unusual_input(target, self._never)
             yield from other_cases.of_brokers(target)

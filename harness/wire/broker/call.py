@@ -4,7 +4,7 @@ The model's requests are for one partition, group or topic each. A handler asks 
 and continues in a function that gets all their responses. Every handler ends with `respond`, `end` or `hang_up`.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
@@ -128,6 +128,11 @@ class Call:
             failure.cause.meet()
         return failure.error
 
+    def injected_error_among(self, candidates: Container[str]) -> str | None:
+        """Like `injected_error`, if the error is one of these. The caller sends it for the whole request."""
+        failure = self._failure_for(False, None)
+        return self.injected_error() if failure is not None and failure.error in candidates else None
+
     def fails_unreplicated(self, topic: str | None) -> bool:
         """Return whether a write is to get an error that Kafka sends while the followers may still lack it."""
         failure = self._failure_for(True, topic)
@@ -141,7 +146,7 @@ class Call:
 
     def _due_failures(self) -> Iterator[_Failure]:
         api = self.frame.api
-        for one in self._hitting(Fail.name):
+        for one in self.hitting(Fail.name):
             asked = Asked(self.request, self.version, self.context.mode, is_applied(one.fault, api))
             error = one.fault.error or ""
             if sent := api.errors.as_sent(asked, error) if one.fault.realistic else error:
@@ -151,14 +156,15 @@ class Call:
         """Return for how many microseconds a fault throttles the connection after this request. It is decided once."""
         if self._throttle_us is None:
             self._throttle_us = 0
-            fault = None if is_exempt else next(self._hitting(Throttle.name), None)
+            fault = None if is_exempt else next(self.hitting(Throttle.name), None)
             fields = schema(self.frame.api.name, self.version, RESPONSE).fields
             if fault is not None and any(field.name == "throttle_time" for field in fields):
                 self._throttle_us = max(1000, fault.fault.delay_us or 0)
                 fault.meet()
         return self._throttle_us
 
-    def _hitting(self, kind: str) -> Iterator[ActiveFault]:
+    def hitting(self, kind: str) -> Iterator[ActiveFault]:
+        """Yield the active faults of a kind that apply to this request, its subjects and its sender."""
         for one in self.faults.hitting(self.frame.session, kind, self.frame.api.title):
             fault = one.fault
             if fault.subject in (None, *self.frame.subjects) and (not fault.peers or self.reply.peer in fault.peers):
@@ -166,7 +172,7 @@ class Call:
 
     def _with_faults(self, values: dict[str, Any]) -> dict[str, Any]:
         """Add the throttle time, and the error of a request that is answered without the model."""
-        fault = None if self._has_asked or self.frame.api.errors.before else next(self._hitting(Fail.name), None)
+        fault = None if self._has_asked or self.frame.api.errors.before else next(self.hitting(Fail.name), None)
         if fault is not None and (failed := with_error(self.frame.api, self.version, values, fault.fault.error or "")):
             fault.meet()
             values = dict(failed)

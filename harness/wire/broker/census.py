@@ -39,6 +39,11 @@ class Tally(NamedTuple):
 Tallies = Mapping[Sender, Tally]
 
 
+def has_fetch_sessions(tallies: Tallies) -> bool:
+    """Return whether one of these senders has taken up a fetch session. Some clients ask for one and ignore it."""
+    return any(sender.request == "Fetch" and tally.last.message.get("session_id") for sender, tally in tallies.items())
+
+
 class Census:
     """An observer of the gateway. It leaves out Fencepost's own requests."""
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
+from fencepost.harness.wire.broker.fetch_sessions import FetchSessions
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.security.mechanisms import MIN_ITERATIONS, SCRAM
 from fencepost.harness.wire.security.vault import FROM_PASSWORD, Stored, Vault
@@ -14,6 +15,7 @@ from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.releases import TABLE
 from fencepost.model.kernel.node import Node
+from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.protocol.group import TopicPartition
 
@@ -134,6 +136,8 @@ class BrokerProcess:
         self.racks = node.simulation.shared(Placement).racks
         self.watchers: dict[TopicPartition, dict[object, Callable[[], None]]] = {}
         self.creating: set[str] = set()
+        slots = int(context.properties["max.incremental.fetch.session.cache.slots"])
+        self.fetch_sessions = FetchSessions(slots, Stream(node.incarnation, f"fetch sessions {node.node_id}"))
         broker.replica_manager.partition_listeners.append(self)
 
     def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:

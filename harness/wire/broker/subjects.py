@@ -1,5 +1,6 @@
 """Finds what a request is about, so that a fault can choose it: its topics, its groups, or its purpose."""
 
+from fencepost.harness.wire.broker.fetch_sessions import Place
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.reader import Message
 
@@ -9,7 +10,9 @@ def subjects_of(title: str, request: Message, context: SharedContext) -> list[st
     match title:
         case "Produce":
             names = [context.name_in(topic) for topic in request.topic_data]
-        case "Fetch" | "ListOffsets" | "OffsetForLeaderEpoch":
+        case "Fetch":
+            names = [topic_of_place(place, context) for place in request.wanted]
+        case "ListOffsets" | "OffsetForLeaderEpoch":
             names = [topic.get("topic") or context.name_in(topic) for topic in request.topics]
         case "AddPartitionsToTxn":
             names = [topic.name for topic in request.v3_and_below_topics]
@@ -24,3 +27,8 @@ def subjects_of(title: str, request: Message, context: SharedContext) -> list[st
         case _:
             names = [request.get("group_id")]
     return list(dict.fromkeys(filter(None, names)))
+
+
+def topic_of_place(place: Place, context: SharedContext) -> str:
+    """Return the name of the topic of a partition in a fetch, or "" if no client was given its id."""
+    return context.name_in(Message(name=place.topic, topic_id=place.topic_id))

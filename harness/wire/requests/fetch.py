@@ -1,7 +1,6 @@
 """Fetch (1) by a consumer. Source: KafkaApis.handleFetchRequest, ReplicaManager.fetchMessages, DelayedFetch.
 
-Not modelled: fetch sessions (the broker creates none, as with a full session cache), and fetching from followers. The
-records of internal topics are the model's own, written as text.
+Not modelled: fetching from followers. The records of internal topics are the model's own, written as text.
 """
 
 import struct
@@ -18,15 +17,17 @@ from fencepost.harness.wire.broker.api import (
     api,
 )
 from fencepost.harness.wire.broker.call import Call, Refusal
-from fencepost.harness.wire.broker.partitions import (
-    OF_LEADER,
-    Named,
-    by_topic,
-    current_leader,
-    lookup_error,
-    named,
-    unknown_topic_error,
+from fencepost.harness.wire.broker.fetch_sessions import (
+    OPENING,
+    SESSION_ERRORS,
+    WRONG_EPOCH,
+    FetchSession,
+    Place,
+    is_incremental,
+    next_epoch,
+    wanted_by,
 )
+from fencepost.harness.wire.broker.partitions import OF_LEADER, Named, by_topic, current_leader, lookup_error, named
 from fencepost.harness.wire.codec import batches
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord
 from fencepost.harness.wire.codec.compression import ZSTD
@@ -36,16 +37,16 @@ from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
+from fencepost.nemesis.kinds.protocol import EvictFetchSessions
 
 #: The first versions with KAFKA_STORAGE_ERROR, with zstd, and with the leader in an error (KIP-951).
 _STORAGE_VERSION, _ZSTD_VERSION, _LEADER_VERSION = 6, 10, 16
-#: The session epochs of a full fetch: one that asks for a session, and one that does not.
-_FULL_FETCHES = (0, -1)
 _MOVED = (errors.NOT_LEADER_OR_FOLLOWER, errors.FENCED_LEADER_EPOCH)
 
 
 def _partitions_of(response: Values) -> Iterator[tuple[str, Values]]:
-    for topic in response.get("responses", ()):
+    """Yield all partitions that were read, also those that an incremental response leaves out."""
+    for topic in (*response.get("responses", ()), *response.get("_omitted", ())):
         for partition in topic["partitions"]:
             yield f"{topic['topic']}-{partition['partition_index']}", partition
 
@@ -78,9 +79,11 @@ def _waits(_: Message, response: Values) -> Iterator[Described]:
 
 def _as_sent(asked: Asked, error: str) -> str | None:
     request = asked.request
-    epochs = [one.get("current_leader_epoch", -1) for topic in request.topics for one in topic.partitions]
+    epochs = [one.get("current_leader_epoch", -1) for one in request.wanted.values()]
+    if error in SESSION_ERRORS:
+        return error if is_incremental(request) else None
     if error == errors.UNKNOWN_TOPIC_OR_PARTITION:
-        return unknown_topic_error(request.topics)
+        return errors.UNKNOWN_TOPIC_ID if any(place.topic_id for place in request.wanted) else error
     if error == errors.UNKNOWN_LEADER_EPOCH:  # the client knows an election that the broker has not seen yet
         return error if min(epochs, default=-1) > 0 else None
     if error == errors.FENCED_LEADER_EPOCH:
@@ -91,37 +94,61 @@ def _as_sent(asked: Asked, error: str) -> str | None:
 
 _RECORDS = (Received("app-fetch", _reads), Received("app-wait", _waits))
 _ERRORS = Errors(
-    before=(*OF_LEADER, errors.UNKNOWN_LEADER_EPOCH, errors.FENCED_LEADER_EPOCH), as_sent=_as_sent, final=TOPIC_DENIED
+    before=(*OF_LEADER, errors.UNKNOWN_LEADER_EPOCH, errors.FENCED_LEADER_EPOCH, *SESSION_ERRORS),
+    as_sent=_as_sent,
+    final=TOPIC_DENIED,
 )
 
 
 @api(1, "Fetch", versions=(4, 18), records=_RECORDS, errors=_ERRORS, offered_up_to={"zk": 17})
 def handle(call: Call) -> None:
     """Respond when there are `min_bytes` or an error, or after `max_wait`."""
-    session = call.frame.session
-    session.was_throttled = call.throttle(is_exempt=session.was_throttled) > 0
-    if call.request.get("session_epoch", -1) not in _FULL_FETCHES:
-        call.respond(error_code="FETCH_SESSION_ID_NOT_FOUND")
-    elif session.was_throttled:
-        call.respond()
+    connection = call.frame.session
+    connection.was_throttled = call.throttle(is_exempt=connection.was_throttled) > 0
+    session = _session_of(call)
+    if isinstance(session, str):
+        call.respond(error_code=session)
+    elif connection.was_throttled:
+        call.respond(session_id=session.id if session else 0)
     else:
-        _Fetch(call).read(call)
+        _Fetch(call, session).read(call)
+
+
+def _session_of(call: Call) -> FetchSession | str | None:
+    """Return the session that an incremental fetch continues, an error, or None. A full fetch closes its session."""
+    sessions, request = call.process.fetch_sessions, call.request
+    session_id = request.get("session_id", 0)
+    error = call.injected_error_among(SESSION_ERRORS) if "session_id" in vars(request) else None
+    if error is not None or not is_incremental(request):
+        sessions.close(session_id)
+        return error
+    eviction = next(call.hitting(EvictFetchSessions.name), None)
+    if eviction is not None and sessions.get(session_id) is not None:
+        sessions.close(session_id)
+        eviction.meet()
+    return sessions.resume(request, call.version, call.node.now_us)
 
 
 class _Fetch:
-    """A fetch that reads its partitions again whenever one of them changes, until it can respond."""
+    """A fetch that reads its partitions again whenever one of them changes, until it can respond.
 
-    def __init__(self, call: Call) -> None:
-        self._call = call
-        self._wanted: dict[Named, Message] = {
-            named(call, topic, partition.partition): partition
-            for topic in call.request.topics
-            for partition in topic.partitions
-        }
+    session: the one that it continues.
+    """
+
+    def __init__(self, call: Call, session: FetchSession | None) -> None:
+        self._call, self._session = call, session
+        wanted = session.wanted if session else wanted_by(call.request)
+        self._places = {self._named(place): place for place in wanted}
+        self._wanted = {partition: wanted[place] for partition, place in self._places.items()}
         self._deadline_us = call.node.now_us + call.request.max_wait * 1000
         self._timer: Timer | None = None
         #: partition -> the start of the batch in which its byte limit falls
         self._tails: dict[Named, bytes] = {}
+
+    def _named(self, place: Place) -> Named:
+        partition = named(self._call, Message(topic=place.topic, topic_id=place.topic_id), place.number)
+        is_known = self._session is not None and place.topic_id in self._session.known_ids
+        return partition._replace(is_unknown_id=False) if is_known else partition
 
     def read(self, call: Call) -> None:
         self._stop_waiting()
@@ -157,10 +184,13 @@ class _Fetch:
         request = call.request
         if request.get("replica_id", getattr(request.get("replica_state"), "replica_id", -1)) >= 0:
             return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER)
+        topic_id = call.context.topic_id_of(partition.uuid) or None
+        if topic_id not in (None, call.image.topics[partition.topic]):  # a session has outlived its topic
+            return FetchResponse(errors.INCONSISTENT_TOPIC_ID)
         fetch = FetchRequest(
             topic=partition.key[0],
             partition=partition.key[1],
-            topic_id=call.context.topic_id_of(partition.uuid) or None,
+            topic_id=topic_id,
             replica_id=-1,
             replica_epoch=-1,
             current_leader_epoch=max(-1, wanted.get("current_leader_epoch", -1)),
@@ -203,7 +233,15 @@ class _Fetch:
                     del watchers[partition.key]
 
     def _respond(self, responses: dict[Named, Any]) -> None:
-        call = self._call
+        call, session = self._call, self._session
+        if session is not None and session.epoch != next_epoch(call.request.session_epoch):
+            # While this fetch waited, the next one has come over another connection.
+            call.respond(error_code=WRONG_EPOCH, session_id=session.id)
+            return
+        if call.request.get("session_epoch") == OPENING:
+            session = call.process.fetch_sessions.open(wanted_by(call.request), call.version, call.node.now_us)
+        listed = responses if session is None else self._news(session, responses)
+        omitted = {partition: response for partition, response in responses.items() if partition not in listed}
         endpoints: dict[int, Values] = {}
 
         def values_of(partition: Named, response: Any) -> Values:
@@ -226,11 +264,30 @@ class _Fetch:
                 "_is_first": partition.name not in call.frame.session.fetched,
             }
 
-        topics = by_topic(responses, values_of, ("topic", "partitions", "partition_index"))
+        fields = ("topic", "partitions", "partition_index")
+        topics = {"responses": by_topic(listed, values_of, fields), "_omitted": by_topic(omitted, values_of, fields)}
         served = {partition: response for partition, response in responses.items() if response.error is None}
         call.frame.session.fetched.update(partition.name for partition in served)
         call.points["fetched"] = [partition.topic for partition, response in served.items() if response.batches]
-        call.respond(responses=topics, node_endpoints=tuple(endpoints.values()))
+        call.respond(**topics, session_id=session.id if session else 0, node_endpoints=tuple(endpoints.values()))
+
+    def _news(self, session: FetchSession, responses: dict[Named, Any]) -> dict[Named, Any]:
+        """Return the responses that the client does not know yet; in a new session, all. The session notes them."""
+        news = {}
+        for partition, response in responses.items():
+            place = self._places[partition]
+            if not partition.is_unknown_id:
+                session.known_ids.add(place.topic_id)
+            if response.error is not None:
+                session.reported.pop(place, None)
+                news[partition] = response
+                continue
+            has_changed = session.report(place, response.high_watermark, response.log_start_offset)
+            if has_changed or response.batches or response.diverging:
+                news[partition] = response
+            if response.batches and is_incremental(self._call.request):
+                session.move_to_end(place)
+        return news
 
 
 def _is_zstd(batch: RecordBatch) -> bool:

@@ -296,7 +296,7 @@ def test_generated_faults_use_kafkas_errors_and_replay() -> None:
         copy = pickle.loads(pickle.dumps(cluster.execution))
     assert_valid(cluster.execution)
     met = {kind for kind in PROTOCOL_KINDS if any(event.error is None for event in cluster.events(kind))}
-    assert met == set(PROTOCOL_KINDS) - {"expire-login"}  # these clients do not log in
+    assert met == set(PROTOCOL_KINDS) - {"expire-login", "evict-fetch-sessions"}  # these clients have no sessions
     replay = WireExecution.replaying(cluster.execution.recording)
     replay.run_to_end()
     copy.finish()

@@ -47,6 +47,7 @@ PROTOCOL_FAULTS = (
     "throttle Fetch delay=50ms times=1",
     "close-idle delay=40ms times=1",
 )
+SESSION_FAULTS = ("evict-fetch-sessions times=1", "fail Fetch with INVALID_FETCH_SESSION_EPOCH realistic=true times=1")
 
 
 def parts() -> Iterator[tuple[str, list[Sent]]]:
@@ -182,10 +183,11 @@ def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], lis
 
 @pytest.mark.parametrize("client", [with_confluent_kafka, with_kafka_python, with_aiokafka])
 def test_a_client_writes_and_reads_through_faults_of_the_protocol(client: Callable[[str], list[Sent]]) -> None:
-    spec = wire_spec(1, topics=[Topic("orders", 1)], faults=map(typed_fault, PROTOCOL_FAULTS), first_broker_id=0)
+    faults = [*PROTOCOL_FAULTS, *(SESSION_FAULTS if client is with_kafka_python else ())]
+    spec = wire_spec(1, topics=[Topic("orders", 1)], faults=map(typed_fault, faults), first_broker_id=0)
     with WireServer(spec) as server:
         assert in_a_process(client, server.bootstrap_servers()) == RECORDS
     assert_valid(server.execution)
-    assert len(injected_faults(server.execution.recorder.events)) == len(PROTOCOL_FAULTS)
+    assert len(injected_faults(server.execution.recorder.events)) == len(faults)
     sizes = [batch.size_bytes for batch in server.execution.committed_batches("orders-0")]
     assert min(sizes) < FETCH_BYTES < sum(sizes)

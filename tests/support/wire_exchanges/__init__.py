@@ -7,7 +7,7 @@ the ids that they have made themselves. `kafka-4.4.0.txt` has the responses of t
 from collections.abc import Callable
 from pathlib import Path
 
-from wire_exchanges import administration, groups, records, transactions
+from wire_exchanges import administration, fetch_sessions, groups, records, transactions
 from wire_exchanges.peer import Peer
 
 VERSION = "4.4.0"
@@ -16,6 +16,7 @@ PROPERTIES = {
     "default.replication.factor": "1",
     "min.insync.replicas": "1",
     "group.initial.rebalance.delay.ms": "0",
+    "max.incremental.fetch.session.cache.slots": "23",
     "offsets.topic.num.partitions": "1",
     "offsets.topic.replication.factor": "1",
     "transaction.state.log.num.partitions": "1",
@@ -24,7 +25,7 @@ PROPERTIES = {
 }
 EXCHANGES: dict[str, Callable[[Peer], None]] = {
     exchange.__name__: exchange
-    for module in (records, groups, transactions, administration)
+    for module in (records, groups, transactions, administration, fetch_sessions)
     for exchange in module.EXCHANGES
 }
 STORED = Path(__file__).with_name(f"kafka-{VERSION}.txt")
