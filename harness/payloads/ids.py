@@ -48,10 +48,7 @@ class IdPlace:
         if data is None or self.format is None:
             return data
         framing = dict(record.headers).get(f"__{self.part}_schema_id".encode()) or b""
-        found = field_of(decode(framing + data, self.format, f"{topic}-{self.part}", schemas), self.name)
-        if found is None:
-            raise PayloadError(f"its field {self.name} is null")
-        return found if isinstance(found, bytes) else as_text(found).encode(errors="replace")
+        return id_in(decode(framing + data, self.format, f"{topic}-{self.part}", schemas), self.name)
 
 
 WHOLE_KEY = IdPlace("key")
@@ -67,6 +64,14 @@ def read_place(text: str) -> IdPlace:
     if found := re.fullmatch(r"(?:(key)-)?(json|avro|protobuf):(.+)", text):
         return IdPlace(found[1] or "value", Format(found[2].upper()), found[3])
     raise InputError(f"key {text!r:.60}: it must be {PLACES}; put TOPIC= before it for one topic")
+
+
+def id_in(datum: object, path: str) -> bytes:
+    """Return a field as an id. Raises PayloadError if it is missing or null."""
+    found = field_of(datum, path)
+    if found is None:
+        raise PayloadError(f"its field {path} is null")
+    return found if isinstance(found, bytes) else as_text(found).encode(errors="replace")
 
 
 def field_of(datum: object, path: str) -> object:

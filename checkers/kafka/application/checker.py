@@ -224,6 +224,8 @@ class Application(Guarantees):
                 for rule, damage, topics in Pipeline(self.reader, progress, sources, sinks, end).reordered():
                     self.found(rule, damage, topics)
                 self._note_undecoded([*sources, *sinks])
+            if isinstance(pipeline, Pipeline):
+                self.notes += [note for note in pipeline.notes if note not in self.notes]
             for gap in pipeline.gaps:
                 self.gap(gap)
             self.compared(rules.SKIPPED if expect == "each" else rules.SAME_OUTPUT, pipeline.compared)

@@ -88,6 +88,7 @@ class Pipeline:
     """The comparison of two sides.
 
     gaps: why the absence of damage proves nothing.
+    notes: name the records without an id that an unreadable input explains.
     compared: the number of inputs.
     """
 
@@ -96,9 +97,12 @@ class Pipeline:
         self._source = ", ".join(sources) or ("--input-ids" if reader.facts.accepted_ids is None else "the HTTP feed")
         self._sink = ", ".join(sinks) or "--output-ids"
         self.gaps: list[str] = []
+        self.notes: list[str] = []
         self._without_id = 0
         self._inputs = self._by_id(sources, reader.facts.input_ids)
         self._outputs = self._by_id(sinks, reader.facts.output_ids)
+        #: The ids of the HTTP requests that have succeeded, if those are the inputs.
+        self._accepted = set() if sources else set(reader.facts.accepted_ids or ())
         if not sources:
             self._add_requests()
         self._aborted = self._take_aborted()
@@ -123,9 +127,14 @@ class Pipeline:
                 found.setdefault(own, []).append(record)
         droppable = self._reader.facts.droppable
         found = {name: records for name, records in found.items() if name not in droppable}
-        self._without_id = max(0, len(without_id) - len(droppable))
-        if self._without_id:
-            self.gaps += [f"{words}; check --key" for words in without_id_words(self._reader, without_id)]
+        # Only an unreadable input itself is in a fed topic. Another topic may have an output of it, without an id.
+        expected = droppable.count(None) if set(topics) <= set(self._reader.facts.fed) else len(droppable)
+        self._without_id = max(0, len(without_id) - expected)
+        for words in without_id_words(self._reader, without_id):
+            if self._without_id:
+                self.gaps.append(f"{words}; check --key")
+            else:
+                self.notes.append(f"{words}; that is expected, because Fencepost wrote an unreadable input")
         return found
 
     def _add_requests(self) -> None:
@@ -173,9 +182,13 @@ class Pipeline:
         facts = self._reader.facts
         ambiguous = [name for name, found in self._inputs.items() if len(found) > 1 and self._is_ambiguous(name)]
         if ambiguous:
+            cases = count(len(ambiguous), "case")
             self.gaps.append(
-                f"different records of {self._source} have the same id, in {count(len(ambiguous), 'case')}"
-                "; give a --key that names one input record, or use --expect baseline"
+                f"different records of {self._source} have the same id, in {cases}; give a --key that names one "
+                "input record, or use --expect baseline"
+                if self._sources
+                else f"several requests of the HTTP feed have the same id, in {cases}, so the output of one can hide "
+                "the loss of another; give the feed an id that names one request"
             )
         if not self._sinks and facts.output_ids is None:
             self.gaps.append("the ids of --output-ids were not read, so the pipeline was not tested")
@@ -183,15 +196,11 @@ class Pipeline:
         elif not self._sinks and not facts.output_ids and not (self._reader.stops or self._reader.failed_calls):
             self.gaps.append("--output-ids printed no id; check that it reads what the application writes")
             self._inputs.clear()
+        elif not self._inputs and self._sources:
+            self.gaps.append(f"{self._source} has no committed record with an id, so the pipeline was not tested")
         elif not self._inputs:
-            lack = (
-                "has no committed record with an id"
-                if self._sources
-                else "printed no id"
-                if facts.accepted_ids is None
-                else "had no success"
-            )
-            self.gaps.append(f"{self._source} {lack}, so the pipeline was not tested")
+            why = "printed no id" if facts.accepted_ids is None else "had no success"
+            self.gaps.append(f"{self._source} {why}, so the pipeline was not tested")
         elif strangers == len(self._outputs) > 0:
             self.gaps.append(f"no record of {self._sink} has the id of a record of {self._source}; check --key")
             self._inputs.clear()
@@ -209,7 +218,13 @@ class Pipeline:
             self._inputs.pop(name, None)
 
     def _is_ambiguous(self, name: str) -> bool:
-        """Equal inputs may have an output each. One for all is right only if they are copies of one write."""
+        """Whether the outputs of an id that several inputs have cannot show that each input was processed once.
+
+        Equal records may have an output each. One for all is right only if they are copies of one write. Of requests
+        the history has only the ids, so it does not show whether they were equal.
+        """
+        if name in self._accepted:
+            return name in self._outputs
         inputs = list(filter(None, self._inputs[name]))
         return len({record.record for record in inputs}) > 1 or (
             0 < len(self._outputs.get(name, ())) < len(inputs)
@@ -231,8 +246,7 @@ class Pipeline:
         firsts = [(name, self._inputs[name][0]) for name in names[:NAMED_RECORDS]]
         writers = (send.owner for each in self._reader.of_topics(self._sinks) for send in each.sends)
         # With an outbox, another service than the writer has taken the request.
-        is_request = names[0] in (self._reader.facts.accepted_ids or ()) and not self._sources
-        service = "" if is_request else self._reader.facts.of_services(writers)
+        service = "" if names[0] in self._accepted else self._reader.facts.of_services(writers)
         subject = f"The pipeline{service} to {self._sink}" if self._sinks else "By --output-ids, the pipeline"
         return Damage(
             f"{subject} {verb} {count(len(names), 'record')} of {self._source}{how}{where}",

@@ -16,7 +16,7 @@ from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.feeds import Endpoint, Feed
 from fencepost.harness.application.deployment.http_requests import NoResponseError, response_to, whole_body
 from fencepost.harness.payloads.coding import from_json
-from fencepost.harness.payloads.ids import as_text, field_of
+from fencepost.harness.payloads.ids import id_in
 from fencepost.harness.payloads.schemas import PayloadError
 from fencepost.harness.runtime.clock import Clock
 from fencepost.histories.plurals import count
@@ -110,7 +110,7 @@ class RequestSender:
                 if not 200 <= response.status < 300:
                     failure = f"status {response.status}"
                 elif isinstance(endpoint.id, str):
-                    own_id = as_text(field_of(from_json(whole_body(response)), endpoint.id))
+                    own_id = id_in(from_json(whole_body(response)), endpoint.id).decode(errors="replace")
         except NoResponseError as error:
             failure = str(error)
         except PayloadError as error:

@@ -335,3 +335,10 @@ def test_an_application_that_has_failed_is_not_told_to_run_longer() -> None:
 def test_a_failed_request_may_have_one_output(sent: str, unsure: list[str | None], verdict: str) -> None:
     result = Run().produce(sent).check(pipelines=[["", "out"]], accepted_ids=list("ab"), unsure_ids=unsure)
     assert result.verdict == verdict
+
+
+@pytest.mark.parametrize(("accepted", "unsure"), [("abb", ""), ("ab", "b")])
+def test_one_output_does_not_stand_for_two_requests_with_one_id(accepted: str, unsure: str) -> None:
+    facts = {"pipelines": [["", "out"]], "accepted_ids": list(accepted), "unsure_ids": list(unsure)}
+    assert ["have the same id" in gap for gap in Run().produce("ab").check(**facts).gaps] == [True]
+    assert Run().produce("a").check(**facts).verdict == "invalid"

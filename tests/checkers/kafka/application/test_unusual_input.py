@@ -45,6 +45,16 @@ def test_only_an_unreadable_input_may_be_dropped(
     assert broken(pipeline(inputs).produce(outputs).commit(3), droppable=droppable) == expected
 
 
+def test_an_unreadable_input_with_an_id_does_not_explain_an_input_without_one() -> None:
+    result = pipeline("a?b").produce("a").commit(3).check(droppable=["b"], fed=["in"])
+    assert (result.verdict, "in has 1 record without an id, at offset 1 of in-0" in result.gaps[0]) == ("unknown", True)
+
+
+def test_an_unreadable_input_without_an_id_is_named() -> None:
+    result = pipeline("a?c").produce("ac").commit(3).check(droppable=[None], fed=["in"])
+    assert (result.verdict, ["at offset 1 of in-0" in note for note in result.notes]) == ("valid", [True])
+
+
 @pytest.mark.parametrize(("has_exited", "expected"), [(True, "valid"), (False, ["NoReorderedWrite"])])
 def test_a_new_process_has_its_own_order(has_exited: bool, expected: object) -> None:
     run = Run().produce("a", FAIL, None)
