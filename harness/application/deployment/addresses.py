@@ -1,9 +1,10 @@
 """The addresses of servers outside Kafka. A URL may hold secrets, so no message repeats one."""
 
+import base64
 import os
 import re
 from dataclasses import dataclass, field
-from urllib.parse import quote, unquote
+from urllib.parse import quote, unquote, unquote_to_bytes
 
 from fencepost.harness.application.processes.output_tail import secrets_of
 from fencepost.histories.errors import InputError
@@ -53,10 +54,17 @@ class Address:
         return f"{self.before}{self}{self.after}"
 
     @property
+    def basic_login(self) -> str:
+        """The login as HTTP's basic authentication sends it, or nothing."""
+        return base64.b64encode(unquote_to_bytes(self.login)).decode()
+
+    @property
     def secrets(self) -> list[str]:
         """The texts that must not be shown or stored."""
         user, _, password = self.login.partition(":")
         found = [password] if password else secrets_of("", user)
+        if found:  # a service that logs its headers prints this form
+            found.append(self.basic_login)
         for name, value in re.findall(r"[?&;]([^=&;]*)=([^&;]*)", self.after):
             found += secrets_of(name, value)
         found += _TOKEN_IN_PATH.findall(self.after)

@@ -1,11 +1,10 @@
 """Sends one HTTP request to an address of the user's, and to no other: it follows no redirect, and uses no proxy."""
 
-import base64
 import contextlib
 import http.client
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
-from urllib.parse import quote, unquote_to_bytes
+from urllib.parse import quote
 
 from fencepost.harness.application.deployment.addresses import Address, read_address
 from fencepost.harness.runtime.clock import Clock
@@ -56,7 +55,7 @@ def response_to(
     """
     headers = {name: value.encode(errors="replace") for name, value in request.headers.items()}
     if address.login:
-        headers["Authorization"] = b"Basic " + base64.b64encode(unquote_to_bytes(address.login))
+        headers["Authorization"] = f"Basic {address.basic_login}".encode()
     target = quote("/" + request.target.removeprefix("/"), safe="%/?&=:@!$'()*+,;", errors="replace")
     connect = http.client.HTTPSConnection if address.scheme == "https" else http.client.HTTPConnection
     try:

@@ -1,5 +1,6 @@
 """Feeds from the user's own records, and feeds of HTTP requests."""
 
+import base64
 import json
 import shlex
 import sys
@@ -128,6 +129,7 @@ def test_values_in_a_request_stay_text_and_secrets_stay_hidden(monkeypatch: pyte
     assert request.target == "/a%2Fb%3Fc%3D%22d%22%26e?token=se%2Fsa%26me%24%7Bid%7D"
     assert (json.loads(request.body), own_id) == ([ORDERS[1]["customer"]], "A-100000003")
     assert request.headers["X-Word"] == "se/sa&me${id}" in course.deployment.secrets
+    assert base64.b64encode(b"me:se/sa&me${id}").decode() in course.deployment.secrets
     assert [form for form in ("se/sa", "se%2Fsa") if form in repr(course.deployment)] == []
 
 
@@ -139,7 +141,7 @@ class _Status(BaseHTTPRequestHandler):
             self.send_response_only(status)
             self.send_header("Location", "/200")
             self.end_headers()
-            self.wfile.write(b'{"id": "own"}')
+            self.wfile.write(b'{"id": "own", "none": null}')
 
 
 @pytest.fixture
@@ -154,6 +156,7 @@ def port() -> Iterator[int]:
         ("500 302 0 201", "${.}", ["201"], ["500", "302", "0"], None),
         ("500 200", "response:id", ["own"], [None], None),
         ("200", "response:other", [], [None], "a response had no id"),
+        ("200", "response:none", [], [None], "its field none is null"),
         ("404", "${.}", [], ["404"], "no request succeeded (status 404)"),
         ("200 500 501 502", "${.}", ["200"], ["500", "501", "502"], "the last 3 requests to an instance failed"),
     ],
