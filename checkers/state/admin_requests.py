@@ -3,13 +3,15 @@
 A response ends only its own attempt. Example: a client sends a deletion to broker 1, gets no response, and succeeds
 through broker 3. Broker 1 still has the first attempt, and can delete the next topic of that name with it.
 
-Each attempt deletes at most one topic. A broker that forwards a request again makes one more attempt.
+Each attempt deletes at most one topic, or causes one election. A broker that forwards a request again makes one more
+attempt.
 """
 
 from dataclasses import dataclass, field, replace
 
 from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.core.rule import KRAFT
+from fencepost.checkers.state.late_effects import Unanswered
 from fencepost.checkers.state.metadata_view import Election, MetadataView, Removal
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.header import Header
@@ -52,6 +54,7 @@ class AdminRequests(Consumer):
         self._open: dict[int, AdminRequest] = {}
         self._elections: dict[str, list[AdminRequest]] = {}
         self._deletions: dict[str, list[AdminRequest]] = {}
+        self._resends: list[ForwardUnanswered] = []
 
     @handles()
     def take(self, event: ElectLeader | DeleteTopic) -> None:
@@ -70,6 +73,7 @@ class AdminRequests(Consumer):
 
     @handles()
     def _on_resend(self, event: ForwardUnanswered) -> None:
+        self._resends.append(event)
         if event.operation == DeleteTopic.F:
             for request in self._deletions.get(event.key or "", ()):
                 request.resends += 1
@@ -92,17 +96,25 @@ class AdminRequests(Consumer):
         has_none_left = len(request.removed) >= request.attempts + request.resends
         return is_counted and has_none_left and topic_id not in request.removed
 
-    def unclean_election(self, key: str, election: Election) -> tuple[AdminRequest | None, AdminRequest | None]:
-        """Return the request behind an unclean election as (certain, None), or as (None, indeterminate or None)."""
-        indeterminate = None
+    def forwarded(self, operation: str, invoked: int, attempts: int) -> Unanswered:
+        """Return a request for the controller, with the attempts of its client and those that brokers have added.
+
+        Only the resend of a deletion names its subject, so each later resend of the operation counts.
+        """
+        resends = sum(one.operation == operation and one.index > invoked for one in self._resends)
+        return Unanswered(invoked, attempts + resends if self._has_all_attempts else None)
+
+    def unclean_election(self, key: str, election: Election) -> tuple[AdminRequest | None, list[AdminRequest]]:
+        """Return the request that has certainly caused an unclean election, or else the indeterminate ones that can."""
+        indeterminate = []
         for request in self._elections.get(key, ()):
             if request.invoked > election.event or request.outcome == FAIL:
                 continue
             if request.outcome == OK and request.completed is not None and request.completed < election.event:
                 continue
             if request.outcome != INFO:
-                return request, None
-            indeterminate = request
+                return request, []
+            indeterminate.append(request)
         return None, indeterminate
 
     def deletion(self, topic: str, topic_id: str, created: int, removal: Removal) -> AdminRequest | None:

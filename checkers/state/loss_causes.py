@@ -16,7 +16,7 @@ before.
 has a leftover of an older epoch there. The loss is expected if an administrator requested the election. If
 unclean.leader.election.enable=true allowed it, the violation names that setting. Example: the ISR is {1} and broker 1
 is dead. `kafka-leader-election --election-type unclean` elects broker 2, which never had "p1-7". A request
-without a response may arrive at any later time, and more than once, so it stays a cause for its own partition.
+without a response may arrive at any later time. Each of its attempts explains one election of its partition.
 
 *Last known leader.* Eligible leader replicas are on. The ISR was empty before the election. The eligible replicas were
 empty too, or were removed in the same batch because they registered again. The elected broker is the last known leader,
@@ -39,12 +39,14 @@ Topic deletions are checked at the end of the history, in `committed_records`.
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause, majority_can_forget
 from fencepost.checkers.state.admin_requests import AdminRequests
+from fencepost.checkers.state.late_effects import LateEffects
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault, LogEntry
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.vocabulary import ElectLeader
 
 
 class LossCauses:
@@ -54,6 +56,7 @@ class LossCauses:
         self._view = view
         self._requests = requests
         self._voters = voters
+        self._late_elections = LateEffects()
         #: voter -> the event of its first loss of synced metadata
         self._wiped: dict[int, int] = {}
 
@@ -120,9 +123,11 @@ class LossCauses:
         if self._view.is_on(partition.topic, "unclean.leader.election.enable"):
             why = f"A replica outside the ISR {list(before.isr)} won the election"
             return Cause(None, why, events, "unclean.leader.election.enable=true")
-        if indeterminate is not None:
-            why = f"An administrator requested an unclean election at {seconds(indeterminate.invoked_us)}"
-            return Cause(causes.UNCLEAN_ELECTION, f"{why} and got no response", (indeterminate.invoked, *events))
+        unanswered = [self._requests.forwarded(ElectLeader.F, one.invoked, one.attempts) for one in indeterminate]
+        if (late := self._late_elections.explain(unanswered, partition.key, election.offset)) is not None:
+            invoked_us = next(one.invoked_us for one in indeterminate if one.invoked == late.invoked)
+            why = f"An administrator requested an unclean election at {seconds(invoked_us)} and got no response"
+            return Cause(causes.UNCLEAN_ELECTION, why, (late.invoked, *events))
         why = f"The leader was elected from outside the ISR {list(before.isr)}"
         return Cause(None, f"{why}, although no request and no setting allowed an unclean election", events)
 

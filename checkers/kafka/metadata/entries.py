@@ -10,7 +10,8 @@ acknowledge it. So any state counts that a server could still have had when the 
 a resource's last ACL is acknowledged, and no record removes it.
 
 *DeletionRequested.* A record removes an entry only if a client asked for that. Example: `delete-acl` of one ACL also
-removes the resource's other ACL.
+removes the resource's other ACL. In KRaft mode, each unanswered attempt explains one later removal of an entry. In
+ZooKeeper mode a broker repeats its write, and settings are deleted by the topic's name, after the response.
 """
 
 from dataclasses import dataclass
@@ -24,6 +25,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED, COMMITTED, differences
 from fencepost.checkers.kafka.metadata.versions import AppliedEverywhere, Versions
+from fencepost.checkers.state.late_effects import LateEffects
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -55,12 +57,14 @@ class _Request:
     """A client's operation.
 
     oldest_offset: of the oldest state that a server had when it began.
-    ended: the index of the event after which it can have no more effect; None if there is none yet.
+    ended: the index of its completion, or -1 if it has failed; None while it is open.
+    attempts: how many can take effect after that.
     """
 
     invocation: ev.Administration
     oldest_offset: int
     ended: int | None = None
+    attempts: int = 0
 
 
 class MetadataEntries(BaseChecker):
@@ -84,6 +88,7 @@ class MetadataEntries(BaseChecker):
         self._open: dict[int, _Request] = {}
         self._writes: dict[_Resource, list[_Request]] = {}
         self._reads: list[ev.EntriesRead] = []
+        self._late_removals = LateEffects()
 
     @handles()
     def _on_observation(
@@ -130,16 +135,21 @@ class MetadataEntries(BaseChecker):
             if value is not None:
                 self._set_by[resource, name] = event.index
             elif name in self._table(resource).latest:
-                self._check_removal(resource, name, event)
+                self._check_removal(resource, name, offset, event)
             self._table(resource).set(offset, name, value)
 
-    def _check_removal(self, resource: _Resource, name: str, event: Event) -> None:
+    def _check_removal(self, resource: _Resource, name: str, offset: int, event: Event) -> None:
         set_by = self._set_by[resource, name]
         self.compared(REQUESTED)
-        if not any(
-            (request.ended is None or request.ended > set_by) and _removes(request.invocation, name)
-            for request in self._writes.get(resource, ())
-        ):
+        requests = [request for request in self._writes.get(resource, ()) if _removes(request.invocation, name)]
+        if any(request.ended is None or request.ended > set_by for request in requests):
+            return
+        unanswered = [
+            self.state.requests.forwarded(request.invocation.f, request.invocation.index, request.attempts)
+            for request in requests
+            if request.attempts
+        ]
+        if self._late_removals.explain(unanswered, (resource, name), offset) is None:
             self.report(
                 REQUESTED,
                 f"At {seconds(event.time_us)} a committed record removed '{name}' from the {resource[0]} of "
@@ -168,9 +178,10 @@ class MetadataEntries(BaseChecker):
             request.ended = -1
         elif event.type == OK and isinstance(event, ev.EntriesRead):
             self._check_read(request, event)
-        elif event.type == OK and event.f != "delete-topic":  # on ZooKeeper its settings go after the response
-            request.ended = None if event.may_act_later else event.index
-            self._check_write(request, event)
+        elif event.f != "delete-topic" or not self._ensemble:  # on ZooKeeper its settings go after the response
+            request.ended, request.attempts = event.index, event.open_attempts
+            if event.type == OK and event.f != "delete-topic":
+                self._check_write(request, event)
 
     def _check_read(self, request: _Request, event: ev.EntriesRead) -> None:
         if event.offset >= 0:

@@ -12,7 +12,8 @@ that accepted the commit, later dropped a replica of the deleted topic, and coul
 broker that has joined a migration. The last two cases are counted as not checked.
 
 *DeletionRequested.* A coordinator writes a tombstone only if a client asked to delete that offset, its group or its
-topic. `CommittedOffsetReadable` finds offsets that vanish without a tombstone.
+topic. An unanswered attempt explains one later tombstone of each offset. `CommittedOffsetReadable` finds offsets that
+vanish without a tombstone.
 """
 
 from dataclasses import dataclass
@@ -26,12 +27,13 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.entries import REQUESTED
 from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
+from fencepost.checkers.state.late_effects import LateEffects, Unanswered
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import KAFKA
@@ -93,8 +95,11 @@ class OffsetDeletions(BaseChecker):
         self._commits: dict[_Place, list[ev.OffsetsAccepted]] = {}
         #: group -> partition -> its deletions
         self._deletions: dict[str, dict[str, list[_Deletion]]] = {}
-        #: group -> the invocations of its deletions that have not completed as ok or fail
+        #: group -> the invocations of its open deletions
         self._requests: dict[str, list[OffsetOperation]] = {}
+        #: group -> those that have ended, each with its number of unanswered attempts
+        self._unanswered: dict[str, list[tuple[OffsetOperation, int]]] = {}
+        self._late_tombstones = LateEffects()
         #: (partition of __consumer_offsets, coordinator epoch) -> the index of its last load
         self._loads: dict[tuple[str, int], int] = {}
         #: (coordinator, place) -> the index of the last tombstone that its log refused
@@ -142,7 +147,11 @@ class OffsetDeletions(BaseChecker):
     def _is_requested(self, event: ev.OffsetDeleted) -> bool:
         if event.why == "topic":
             return self._may_follow_deletion(event)
-        return any(deletes(invocation, event.of) for invocation in self._requests.get(event.key, ()))
+        if any(deletes(invocation, event.of) for invocation in self._requests.get(event.key, ())):
+            return True
+        ended = self._unanswered.get(event.key, ())
+        unanswered = [Unanswered(invocation.index, left) for invocation, left in ended if deletes(invocation, event.of)]
+        return self._late_tombstones.explain(unanswered, event.of, event.time_us) is not None
 
     def _may_follow_deletion(self, event: ev.OffsetDeleted) -> bool:
         """Whether the coordinator can have learnt of a deletion of the topic since the offset was committed.
@@ -191,8 +200,9 @@ class OffsetDeletions(BaseChecker):
         begun = self._open.pop(process, None)
         if begun is None:
             return
-        if is_deletion and event.type in (OK, FAIL):
+        if is_deletion:
             self._requests[group].remove(begun.invocation)
+            self._unanswered.setdefault(group, []).append((begun.invocation, event.open_attempts))
         if event.type == OK and is_deletion:
             for place in self._commits:
                 if place[0] == group and deletes(begun.invocation, place[1]):

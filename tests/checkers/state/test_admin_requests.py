@@ -20,3 +20,23 @@ def test_an_indeterminate_deletion_needs_a_second_attempt_for_a_second_topic(res
     history.observe("log-opened", 1, KEY, {"topic_id": "second", "end_offset": 0, "high_watermark": 0})
     history.commit(("RemoveTopicRecord", {"topic_id": "second"}))
     assert history.rules().get("TopicLastsUntilDeleted", 0) == (0 if is_explained else 1)
+
+
+@pytest.mark.parametrize(("result", "is_explained"), [({}, False), ({"unanswered": 2}, True)])
+def test_an_indeterminate_election_needs_a_second_attempt_for_a_second_loss(result, is_explained):
+    history = PartitionHistory(observations=list(OBSERVATIONS))
+    history.opened(4, 0)
+    history.opened(5, 0)
+    history.leads(1, 0, (1, 2, 3))
+    history.asks("elect-leader", KEY, {"election_type": "unclean"}, INFO, result)
+    for epoch, (leader, follower, winner) in enumerate([(1, 2, 3), (3, 4, 5)]):
+        history.commit(history.change((leader, follower)))
+        history.sees_isr(leader, epoch, 2 * epoch + 1, (leader, follower))
+        history.everyone_writes(epoch, f"r{epoch}", nodes=(leader, follower))
+        history.reaches(leader, epoch, 1, (leader, follower))
+        assert "LeaderCompleteness" not in history.rules()
+        history.dies(leader)
+        history.dies(follower)
+        history.commit(history.change((winner,), winner))
+        history.leads(winner, epoch + 1, (winner,), partition_epoch=2 * epoch + 2)
+    assert ("LeaderCompleteness" not in history.rules()) == is_explained

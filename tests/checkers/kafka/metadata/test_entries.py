@@ -7,6 +7,7 @@ from checked_history import broken_rules
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.metadata.entries import MetadataEntries
+from fencepost.histories.vocabulary import OBSERVATIONS
 
 ACL = {"principal": "User:a", "operation": "READ", "permission": "ALLOW"}
 ACL_FIELDS = {**ACL, "resource_type": "topic", "resource_name": "orders"}
@@ -137,3 +138,28 @@ def test_a_new_topic_on_zookeeper_has_no_setting_of_the_old_one(is_left_over):
         history.applied(1, 3001, "replaced", (3000, *ENTRIES[3][1]))
     history.client("ok", "create-topic", "orders", {"topic_id": "u"})
     assert rules(history) == (["AcknowledgedMetadataWrite"] if is_left_over else [])
+
+
+@each_entry
+@pytest.mark.parametrize(("is_resent", "expected"), [(False, ["DeletionRequested"]), (True, [])])
+def test_a_second_late_removal_needs_a_second_attempt(setting, removal, request_, read, is_resent, expected):
+    history = WrittenHistory(observations=list(OBSERVATIONS))
+    history.applied(1, 1, "topic", TOPIC)
+    history.client("invoke", *request_)
+    history.client("info", *request_)
+    if is_resent:
+        history.observe("forward-unanswered", 1, {"operation": request_[0], "controller": 101})
+    history.applied(1, 2001, "removed", (1000, *setting), (2000, *removal))
+    assert rules(history) == []
+    history.applied(1, 4001, "removed again", (3000, *setting), (4000, *removal))
+    assert rules(history) == expected
+
+
+@pytest.mark.parametrize(("header", "expected"), [({}, ["DeletionRequested"]), ({"mode": "zk", "zookeepers": [1]}, [])])
+def test_only_on_zookeeper_does_a_topics_deletion_remove_settings_after_its_response(header, expected):
+    setting, removal, _, _ = ENTRIES[3]
+    history = WrittenHistory(**header)
+    history.client("invoke", "delete-topic", "orders", {})
+    history.client("ok", "delete-topic", "orders", {})
+    history.applied(1, 2001, "removed", TOPIC, (1000, *setting), (2000, *removal))
+    assert rules(history) == expected

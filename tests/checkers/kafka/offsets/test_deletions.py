@@ -166,3 +166,22 @@ def test_the_deletion_of_an_earlier_topic_explains_a_tombstone_only_on_a_coordin
     history.accepts()
     history.tombstone("offset-deleted")
     assert broken_rules(history.header, history.events, OffsetDeletions) == ([REQUESTED.name] if has_applied else [])
+
+
+@pytest.mark.parametrize(
+    ("outcome", "result", "tombstones", "rules"),
+    [
+        ("info", {}, 1, []),
+        ("info", {}, 2, [REQUESTED.name]),
+        ("info", {"unanswered": 2}, 2, []),
+        ("ok", {"unanswered": 1}, 1, []),
+        ("ok", {}, 1, [REQUESTED.name]),
+    ],
+)
+def test_each_unanswered_attempt_explains_one_later_tombstone(outcome, result, tombstones, rules):
+    history = Committed()
+    history.asks("delete-offsets", "g", {"partitions": [KEY]}, outcome, result)
+    for _ in range(tombstones):
+        history.accepts()
+        history.tombstone("offset-deleted", why="offsets")
+    assert broken_rules(history.header, history.events, OffsetDeletions) == rules
