@@ -60,7 +60,8 @@ class StaleObeyed(Observation, f="stale-obeyed", section=Section.PROCESSES, key=
     """The transport saw the node obey a message with an older epoch than one that it had adopted.
 
     kind names the epoch. effect is `accepted`, `fsync`, or the observation that the message caused. seen_in is the
-    index of the event with the newer epoch, if there is one.
+    index of the event with the newer epoch, if there is one. For a ZooKeeper server, the message is a controller's
+    committed write.
     """
 
     message: str

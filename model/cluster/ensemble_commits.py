@@ -26,7 +26,7 @@ class EnsembleCommits:
         if transaction.zxid > self._metadata.last_zxid:
             self._metadata.node = node
             self._metadata.apply(transaction)
-            for change in _changes(transaction.body):
+            for change in changes_of(transaction.body):
                 if isinstance(change, txns.DeleteTxn):
                     _observe_owner(node, change.path, None, transaction)
                 else:
@@ -35,7 +35,8 @@ class EnsembleCommits:
                         _observe_owner(node, change.path, change.data, transaction)
 
 
-def _changes(body: txns.Body) -> Iterator[txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn]:
+def changes_of(body: txns.Body) -> Iterator[txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn]:
+    """Yield the changes of znodes that a transaction makes."""
     if isinstance(body, txns.CloseSessionTxn):
         yield from map(txns.DeleteTxn, body.paths)
     for part in body.parts if isinstance(body, txns.MultiTxn) else (body,):

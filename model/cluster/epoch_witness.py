@@ -129,16 +129,15 @@ class EpochWitness:
     def _record(self, delivery: _Delivery, stale: _Stale, effect: str) -> None:
         delivery.stale.remove(stale)
         kind, subject = stale.scope
-        value = {
-            "message": type(delivery.message).__name__,
-            "from": delivery.sender,
-            "kind": kind.value,
-            "effect": effect,
-            "seen_in": stale.seen.event,
-        }
+        value = stale_obeyed(type(delivery.message).__name__, delivery.sender, kind, effect, stale.seen.event)
         key = subject if kind == EpochKind.LEADER else None
         epochs = {"message_epoch": stale.epoch, "seen_epoch": stale.seen.epoch}
         simulation = self._simulation
         simulation.recorder.observe(
             simulation.scheduler.now_us, "stale-obeyed", delivery.node, key, value, None, epochs
         )
+
+
+def stale_obeyed(message: str, sender: int, kind: EpochKind, effect: str, seen_in: int | None) -> dict[str, Any]:
+    """Return the value of the observation `stale-obeyed`."""
+    return {"message": message, "from": sender, "kind": kind.value, "effect": effect, "seen_in": seen_in}

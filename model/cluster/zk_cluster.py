@@ -5,6 +5,7 @@ from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.cluster.ensemble_commits import EnsembleCommits
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
+from fencepost.model.cluster.write_witness import witness_write
 from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
 from fencepost.model.configuration.modelled import ClientConfig, OldConsumerConfig, ZooKeeperConfig
 from fencepost.model.kernel.node import Node
@@ -13,6 +14,7 @@ from fencepost.model.zk_client.consumer import ZkConsumer
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.server import ZooKeeperServer
 from fencepost.model.zookeeper.storage import LOG_FILE
+from fencepost.model.zookeeper.transactions import Transaction
 
 
 class ZkCluster(SimulatedCluster):
@@ -38,11 +40,17 @@ class ZkCluster(SimulatedCluster):
         }
         self._commits = EnsembleCommits(self.ensemble[self.zookeepers[0]])
         for server in self.ensemble.values():
-            server.on_committed = self._commits.on_committed
+            server.on_committed = self._on_committed
         self.nodes: dict[int, ZkKafkaNode] = {}
         self.servers.update(self.ensemble)
         for node_id in self.brokers:
             self.servers[node_id] = self.make_broker(node_id)
+
+    def _on_committed(self, server: Node, transaction: Transaction) -> None:
+        self._commits.on_committed(server, transaction)
+        peer = self.ensemble[server.node_id].peer
+        assert peer is not None
+        witness_write(self.simulation, server.node_id, peer.tree, transaction)
 
     def make_client(self, index: int, node_id: int, client_config: ClientConfig) -> ClientNode:
         if not self._consumer_config.is_used:

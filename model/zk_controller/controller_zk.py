@@ -23,6 +23,7 @@ from fencepost.model.zk_controller.event_manager import (
 )
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome, ignore_results
 from fencepost.model.zk_controller.metadata_records import offset_of
+from fencepost.model.zk_controller.sent_writes import Sender
 
 WRITTEN, CONFLICT, FAILED = "written", "conflict", "failed"
 
@@ -63,7 +64,8 @@ class ControllerZk:
             self._events.do(then, [], *context)
             return
         self._events.block()
-        self._client.request_all(operations, self._answered, then, context)
+        sender = Sender(self._node.node_id, self._context.epoch)
+        self._client.request_all(operations, self._answered, then, context, sender=sender)
 
     def _answered(self, outcomes: list[ZkOutcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
         """Wake the thread once all responses have arrived, after the simulated time to process them."""

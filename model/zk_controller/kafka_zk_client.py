@@ -18,6 +18,7 @@ from typing import Any, Protocol
 
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import zookeeper as zk
+from fencepost.model.zk_controller.sent_writes import Sender, SentWrites
 
 CONNECTED, EXPIRED = "connected", "expired"
 
@@ -34,6 +35,10 @@ class ZkSession(Protocol):
     @property
     def last_zxid(self) -> int:
         """The server's zxid in the last response."""
+
+    @property
+    def last_xid(self) -> int:
+        """The number of the last operation that was submitted."""
 
     def abandon(self) -> None:
         """Disconnect without closing, so that the session expires."""
@@ -73,7 +78,7 @@ def ignore_results(outcomes: list[ZkOutcome]) -> None:
 class ZkBatch:
     """Operations of one caller whose results are returned together."""
 
-    __slots__ = ("callback", "context", "lost", "open", "operations", "outcomes", "resent")
+    __slots__ = ("callback", "context", "lost", "open", "operations", "outcomes", "resent", "sender")
 
     def __init__(
         self, operations: Sequence[zk.Operation], callback: Callable[..., None], context: tuple[Any, ...]
@@ -86,6 +91,7 @@ class ZkBatch:
         self.open = len(operations)
         self.callback = callback
         self.context = context
+        self.sender: Sender | None = None
 
 
 class KafkaZkClient:
@@ -132,9 +138,19 @@ class KafkaZkClient:
 
     # --- operations -----------------------------------------------------------------------------------------------
 
-    def request_all(self, operations: Sequence[zk.Operation], callback: Callable[..., None], *context: Any) -> None:
-        """Send the operations, and call `callback([an ZkOutcome for each], *context)` exactly once."""
+    def request_all(
+        self,
+        operations: Sequence[zk.Operation],
+        callback: Callable[..., None],
+        *context: Any,
+        sender: Sender | None = None,
+    ) -> None:
+        """Send the operations, and call `callback([an ZkOutcome for each], *context)` exactly once.
+
+        sender: given by a controller's thread. It is not sent, and decides only what is recorded.
+        """
         batch = ZkBatch(operations, callback, context)
+        batch.sender = sender
         for index in range(batch.open):
             self._waiting.append((batch, index))
         self._send_on()
@@ -153,6 +169,8 @@ class KafkaZkClient:
                 if (operation.path in handlers) != operation.watch:
                     operation = type(operation)(operation.path, not operation.watch)
             session.submit(operation, self._answered, (batch, index, session))
+            if batch.sender is not None and isinstance(operation, zk.MultiOp | zk.MultiPart):
+                self.node.simulation.shared(SentWrites).senders[session.session_id, session.last_xid] = batch.sender
 
     def _answered(self, result: zk.ZkResult, batch: ZkBatch, index: int, session: ZkSession) -> None:
         if session is self._session:

@@ -161,6 +161,11 @@ class ZooKeeperClient:
         """The highest zxid in any response so far."""
         return self._last_zxid
 
+    @property
+    def last_xid(self) -> int:
+        """The number of the last operation that was submitted."""
+        return self._xid
+
     def submit(self, operation: zk.Operation, callback: Callback, context: tuple[Any, ...]) -> None:
         """Send any operation. Its paths are relative to the chroot."""
         if self.state in (EXPIRED, CLOSED):

@@ -169,7 +169,7 @@ class FakeSession:
         self.node = node
         self.incarnation = node.incarnation
         self.listener = listener
-        self.session_id = 0
+        self.session_id = self.last_xid = 0
         self.over = False
         self.connected = True
         self.losing_answers: bool | str = False

@@ -22,6 +22,7 @@ WORLD = (
     "model/cluster/initial_topics/",
     "model/cluster/kraft_cluster.py",
     "model/cluster/simulated_cluster.py",
+    "model/cluster/write_witness.py",
     "model/cluster/zk_cluster.py",
     "model/migration/migration_cluster.py",
     "model/migration/mixed_cluster.py",
@@ -37,6 +38,7 @@ SHARED = {
     "ExtraHandlers": "the wire protocol's handlers, which are code",
     "LoggedTransactions": "decides only which commits are recorded",
     "Placement": "the racks and pinned assignments, which are fixed configuration",
+    "SentWrites": "only written; the witness reads it to decide whether an observation is recorded",
     "SharedEffects": "a cache of a pure function",
 }
 _ALLOWED = {"network": NETWORK, "simulation": SIMULATION, "scheduler": ("now_us",)}

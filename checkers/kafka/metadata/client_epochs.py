@@ -1,7 +1,8 @@
 """Checks fencing in general for the epochs that clients bring: producer epochs and generations.
 
 *NoStaleAuthority.* Whatever request caused it, a leader must not append a batch or a marker with an older producer
-epoch than its own log has, or a marker with an older coordinator epoch. A group's coordinator must not store offsets or
+epoch than its own log has, or a marker with an older coordinator epoch. A transaction coordinator must not add to a
+transaction or end it for an older producer epoch than it has given out. Nor may a group's coordinator store offsets or
 an assignment of an older generation than it has given out. These comparisons begin again when the node rebuilds that
 state from its log; other rules check the rebuilt state. In the consumer protocol an old member epoch stays valid for
 the partitions that the member has kept (KIP-1251), so the rules of that protocol check its commits.
@@ -38,6 +39,8 @@ class ClientEpochs(BaseChecker):
         self._logs: dict[tuple[int, str, str], _Epochs] = defaultdict(dict)
         #: by node, then by group and coordinator epoch
         self._groups: dict[int, dict[tuple[str, int], _Epochs]] = defaultdict(dict)
+        #: by node: the producer epochs that it has given out as a transaction coordinator
+        self._given: dict[int, _Epochs] = defaultdict(dict)
 
     # --- producers --------------------------------------------------------------------------------------------------
 
@@ -66,6 +69,25 @@ class ClientEpochs(BaseChecker):
         for producer in event.producer_ids:
             known.pop(_of_producer(EpochKind.PRODUCER, producer), None)
             known.pop(_of_producer(EpochKind.COORDINATOR, producer), None)
+
+    # --- transactions -----------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_given(self, event: ev.TxnResponse) -> None:
+        if event.error is None and self.state.exchanges.answered.api not in ("add", "verify"):
+            producer, producer_epoch = event.producer
+            self._given[event.node][_of_producer(EpochKind.PRODUCER, producer)] = Seen(producer_epoch, event.index)
+
+    @handles()
+    def _on_transaction_state(self, event: ev.TxnStateWritten) -> None:
+        request = self.state.exchanges.handled_at(ev.TxnRequest, event)
+        if request is not None and event.why in ("add", "end"):
+            producer, producer_epoch = request.producer
+            self._compare(event, self._given[event.node], _of_producer(EpochKind.PRODUCER, producer), producer_epoch)
+
+    @handles()
+    def _on_transactions_loaded(self, event: ev.TxnCoordinatorLoaded) -> None:
+        self._given.pop(event.node, None)
 
     # --- groups -----------------------------------------------------------------------------------------------------
 

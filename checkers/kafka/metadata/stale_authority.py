@@ -8,10 +8,13 @@ adopted: quorum, controller, broker and leader epochs. The receiver must not acc
 change a role, a log, a high watermark or an ISR while it reads one. An effect that comes later, or stays in memory, is
 seen only in the response.
 
-*NoStaleAuthority.* Each write has the writer's epoch: votes and changes of the metadata log, Zab's promises and roles,
-a leader's appends, high watermarks and ISR proposals, and a coordinator's loads, offsets and transaction states.
-Quorum and Zab epochs must survive a restart, unless the disk is wiped. If the node itself reports that it has accepted
-an old epoch, the violation is one of EpochFencing.
+*NoStaleAuthority.* ZooKeeper must commit no write of a controller whose epoch is older than that in /controller_epoch,
+whatever the znode, and even if the response is lost. As in Kafka, /feature and the blocks of producer ids are exempt.
+
+*NoStaleAuthority.* Each write has the writer's epoch: votes and changes of the metadata log, Zab's promises, roles and
+transactions, a leader's appends, high watermarks and ISR proposals, and a coordinator's loads, offsets and transaction
+states. Quorum and Zab epochs must survive a restart, unless the disk is wiped. If the node itself reports that it has
+accepted an old epoch, the violation is one of EpochFencing.
 """
 
 from collections.abc import Sequence
@@ -25,7 +28,17 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
-from fencepost.histories.seen_epochs import QUORUM, Adoption, EpochKind, Forgetting, Scope, Seen, SeenEpochs, adopted_by
+from fencepost.histories.seen_epochs import (
+    QUORUM,
+    ZAB,
+    Adoption,
+    EpochKind,
+    Forgetting,
+    Scope,
+    Seen,
+    SeenEpochs,
+    adopted_by,
+)
 
 STALE_AUTHORITY = Rule(
     "NoStaleAuthority",
@@ -83,6 +96,10 @@ class StaleAuthority(BaseChecker):
     @handles()
     def _on_metadata_log(self, event: ev.RaftVoteGranted | ev.RaftAppend | ev.RaftTruncate) -> None:
         self._compare(event, QUORUM, event.leader_epoch)
+
+    @handles()
+    def _on_transaction(self, event: ev.ZkApply) -> None:
+        self._compare(event, ZAB, event.current_epoch)
 
     @handles()
     def _on_partition(self, event: ev.HighWatermark | ev.IsrProposed | ev.LogTruncate) -> None:

@@ -7,6 +7,7 @@ got then. All writes of epoch e must therefore come before the transaction that 
 epoch 4 in transaction 900. Controller 1 resumes, and its change of orders-0 becomes transaction 905.
 
 *ZkWriteFencing.* A write is not checked if its transaction is unknown, for example because the response was lost.
+NoStaleAuthority checks it at the commit.
 
 The history may show an election before or after the writes that it should have fenced, so both orders are checked.
 """
@@ -22,6 +23,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 
 WRITE_FENCING = Rule(
     "ZkWriteFencing",
@@ -44,9 +46,9 @@ class ZkWriteFencing(BaseChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: controller epoch -> (offset of its election, event)
-        self._elections: dict[int, tuple[int, Event]] = {}
+        self._elections: dict[int, tuple[int, ev.ControllerClaimed]] = {}
         #: controller epoch -> (highest offset that was written under it, event)
-        self._last_writes: dict[int, tuple[int, Event]] = {}
+        self._last_writes: dict[int, tuple[int, ev.MetadataWrite]] = {}
 
     @handles()
     def _on_claimed(self, event: ev.ControllerClaimed) -> None:
@@ -56,7 +58,7 @@ class ZkWriteFencing(BaseChecker):
         for earlier in sorted(self._last_writes):
             written, write = self._last_writes[earlier]
             if earlier < epoch and written > offset:
-                self._report(earlier, epoch, write, event)
+                self._report(write, event)
 
     @handles()
     def _on_written(self, event: ev.MetadataWrite) -> None:
@@ -67,17 +69,21 @@ class ZkWriteFencing(BaseChecker):
         for later in sorted(self._elections):
             offset, election = self._elections[later]
             if later > epoch and written > offset:
-                self._report(epoch, later, event, election)
+                self._report(event, election)
                 return
 
-    def _report(self, epoch: int, later: int, write: Event, election: Event) -> None:
-        shown = max(write, election, key=lambda event: event.index)
-        other = min(write, election, key=lambda event: event.index)
+    def _report(self, write: ev.MetadataWrite, election: ev.ControllerClaimed) -> None:
+        events: list[Event] = [write, election]
+        other, shown = sorted(events, key=lambda event: event.index)
+        written, won = (
+            offset // RECORDS_PER_TRANSACTION for offset in (write.base_offset, election.epoch_start_offset)
+        )
         self.report(
             WRITE_FENCING,
-            f"A write of controller {write.node} in controller epoch {epoch}, reported at {seconds(write.time_us)}, "
-            f"was committed after controller {election.node} had won epoch {later}. The version check on "
-            "/controller_epoch must make it fail.",
+            f"A write of controller {write.node} in controller epoch {write.controller_epoch}, reported at "
+            f"{seconds(write.time_us)}, was committed as zxid {written:#x}, after controller {election.node} had won "
+            f"epoch {election.controller_epoch} with zxid {won:#x}. The version check on /controller_epoch must make "
+            "it fail.",
             shown,
             (other.index,),
             write.node,

@@ -46,3 +46,17 @@ def test_a_coordinator_stores_nothing_of_an_old_generation(write, generation, ru
     history.observe("group-generation", 1, "g", {"members": {}, "leader": None}, coordinator_epoch=1, generation=3)
     history.observe(write, 1, "g", {"offsets": {KEY: 1}}, coordinator_epoch=1, generation=generation)
     assert broken_rules(history.header, history.events, ClientEpochs) == rules
+
+
+@pytest.mark.parametrize(("epoch", "is_reloaded", "rules"), [(2, False, STALE), (3, False, []), (2, True, [])])
+def test_a_transaction_coordinator_obeys_no_older_producer_epoch_than_it_has_given_out(epoch, is_reloaded, rules):
+    history = PartitionHistory()
+    history.observe("txn-request", 1, "t", {"request": 1, "api": "init", "producer": [-1, -1]})
+    history.observe("txn-response", 1, "t", {"request": 1, "producer": [7, 3]})
+    if is_reloaded:
+        history.observe("txn-coordinator-loaded", 1, KEY, {}, coordinator_epoch=2)
+    history.observe("txn-request", 1, "t", {"request": 2, "api": "commit", "producer": [7, epoch]})
+    written = {"state": "PrepareCommit", "why": "end", "partitions": [], "partition": KEY, "record_offset": 0}
+    history.observe("txn-state-written", 1, "t", written, producer_id=7, producer_epoch=3, coordinator_epoch=2)
+    history.events[-1] = history.events[-1]._replace(time_us=history.events[-2].time_us)
+    assert broken_rules(history.header, history.events, ClientEpochs) == rules

@@ -13,9 +13,12 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.model.protocol import data, raft
 from fencepost.model.protocol import zk_controller as control
+from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.zk_broker.control_requests import ControlRequests
+from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.broker_events import BrokerEvents
+from fencepost.model.zk_controller.kafka_zk_client import ignore_results
 
 STALE = ["NoStaleAuthority"]
 
@@ -121,3 +124,34 @@ def test_a_leader_and_a_coordinator_write_in_their_newest_epoch(epoch, rules):
     history.writes(1, epoch, "a", role="leader")
     history.observe("offset-commit-accepted", 1, "billing", {"partition": KEY}, coordinator_epoch=epoch)
     assert broken_rules(history.header, history.events, StaleAuthority) == rules
+
+
+@pytest.mark.parametrize(
+    ("how", "path", "is_deposed", "rules"),
+    [
+        ("ask", znodes.TOPICS, True, STALE),
+        ("write", znodes.TOPICS, True, []),
+        ("ask", znodes.TOPICS, False, []),
+        ("ask", znodes.FEATURE, True, []),
+    ],
+)
+def test_zookeeper_commits_no_write_of_a_deposed_controller_even_if_nobody_reports_it(how, path, is_deposed, rules):
+    """`ask` sends a write without the check of /controller_epoch."""
+    execution = after_a_failover("zk")
+    cluster, claim = execution.cluster, controller_of(execution)
+    parts = cluster.nodes[claim.node].controller.parts
+    parts.events.delay_us = 1_000_000
+    parts.events.put(getattr(parts.zk, how), [zk.SetDataOp(path, None)], ignore_results)
+    if is_deposed:
+        assert cluster.delete_controller()
+    execution.run_until(5_200_000)
+    assert (controller_of(execution).controller_epoch > claim.controller_epoch) == is_deposed
+    assert broken_rules(execution.header, execution.recorder.events, StaleAuthority) == rules
+
+
+@pytest.mark.parametrize(("epoch", "rules"), [(4, STALE), (5, [])])
+def test_a_zookeeper_server_applies_no_transaction_in_an_epoch_that_it_has_promised_to_leave(epoch, rules):
+    history = WrittenHistory()
+    history.observe("promise", 1, {"what": "accepted epoch", "promised": 5, "durable": 5})
+    history.observe("zk-apply", 1, {"zxid": 1, "digest": "d"}, current_epoch=epoch)
+    assert broken_rules(history.header, history.recorder.events, StaleAuthority) == rules

@@ -1,0 +1,42 @@
+"""Records each write that ZooKeeper commits for a controller of an older epoch than /controller_epoch has.
+
+This happens at the commit, so it covers every znode, and writes whose response is lost or which the controller does not
+report. It applies to a KRaft controller in a migration too.
+"""
+
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.seen_epochs import EpochKind
+from fencepost.model.cluster.ensemble_commits import changes_of
+from fencepost.model.cluster.epoch_witness import stale_obeyed
+from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.zk_controller import znodes
+from fencepost.model.zk_controller.sent_writes import SentWrites
+from fencepost.model.zookeeper import transactions as txns
+from fencepost.model.zookeeper.data_tree import DataTree
+
+#: A controller needs no epoch for these, as in Kafka: it only creates /feature, and compares and sets the other.
+_UNFENCED = (znodes.FEATURE, znodes.PRODUCER_ID_BLOCK)
+
+
+def witness_write(simulation: Simulation, server: int, tree: DataTree, transaction: txns.Transaction) -> None:
+    """Take a transaction that the server has applied to its tree, and knows to be committed."""
+    sender = simulation.shared(SentWrites).senders.pop((transaction.session_id, transaction.cxid), None)
+    if sender is None:
+        return
+    stored = tree.get(znodes.CONTROLLER_EPOCH)
+    # An election writes that znode itself, and so begins the epoch of its sender.
+    if stored is None or stored.mzxid >= transaction.zxid or int(stored.data) <= sender.controller_epoch:
+        return
+    change = next(filter(_needs_epoch, changes_of(transaction.body)), None)
+    if change is None:
+        return
+    claims = (one for one in simulation.recorder.events if isinstance(one, ev.ControllerClaimed | ev.MigrationClaimed))
+    claim = next((one.index for one in claims if one.controller_epoch == int(stored.data)), None)
+    value = stale_obeyed(f"write to {change.path}", sender.node, EpochKind.CONTROLLER, "accepted", claim)
+    epochs = {"message_epoch": sender.controller_epoch, "seen_epoch": int(stored.data)}
+    simulation.recorder.observe(simulation.scheduler.now_us, ev.StaleObeyed.F, server, None, value, None, epochs)
+
+
+def _needs_epoch(change: txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn) -> bool:
+    """A KRaft controller creates /migration before it claims an epoch."""
+    return change.path not in _UNFENCED and not (isinstance(change, txns.CreateTxn) and change.path == znodes.MIGRATION)
