@@ -140,6 +140,7 @@ class BaseChecker(Consumer):
         records: Iterable[str] = (),
         is_on_one_branch: bool = False,
         decisive: Event | None = None,
+        against: Event | None = None,
     ) -> None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or an expected loss.
 
@@ -148,6 +149,8 @@ class BaseChecker(Consumer):
         records: as in `Violation`.
         is_on_one_branch: as in `Finding`.
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
+        against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
+        make the finding an expected loss.
         Raises ValueError if the rule is not in `rules`.
         """
         checks = self.checks_of(rule)
@@ -164,6 +167,8 @@ class BaseChecker(Consumer):
         if self._kept[kind] > KEPT_PER_RULE:
             return
         message = _sentences(decision.before, message, cause.explanation, decision.after)
+        if against is not None and against.index not in events:
+            events = (*sorted((*events[:-1], against.index)), event.index)
         if decisive is None:
             node, key = event.node if node is None else node, event.key if key is None else key
         else:

@@ -107,15 +107,22 @@ class SharedState:
 
         A violation about something that did not happen points at it. Without a change, it is the last operation.
         """
-        topic, index = split_partition(key)
-        places = [(topic_id, int(index)) for topic_id in self.metadata.ids_of(topic) if index.isdecimal()]
-        committed = (
-            event
-            for event in self.timeline.earlier(before, ev.MetadataApplied)
-            if any((fields.get("topic_id"), fields.get("partition")) in places for _, _, fields in event.records)
-        )
-        changes: list[Event | None] = [next(committed, None), self.timeline.last(before, *_CHANGES, key=key)]
+        changes = [self.last_committed(key, before), self.timeline.last(before, *_CHANGES, key=key)]
         return max(filter(None, changes), default=None) or self.timeline.last(before, ev.KafkaOperation, key=key)
+
+    def last_committed(self, key: str, before: int) -> Event | None:
+        """Return the last event before this index in which a node applied a record about a partition of that name."""
+        topic, index = split_partition(key)
+        ids = self.metadata.ids_of(topic) if index.isdecimal() else ()
+        return max(filter(None, (self.last_record(before, topic_id, int(index)) for topic_id in ids)), default=None)
+
+    def last_record(self, before: int, topic_id: str, partition: int | None = None) -> Event | None:
+        """Like `last_committed`, for a topic id. Without a partition, the record creates or removes the topic."""
+        place = topic_id, partition
+        for event in self.timeline.earlier(before, ev.MetadataApplied):
+            if any((fields.get("topic_id"), fields.get("partition")) == place for _, _, fields in event.records):
+                return event
+        return None
 
     def may_be_migrating(self, broker: int) -> bool:
         """Whether a broker may run in ZooKeeper mode with the migration enabled, or has left it in a rollback."""

@@ -147,7 +147,10 @@ class FalseRefusals(BaseChecker):
             if recovered is not None and not any(self.state.timeline.later(recovered.index, ev.RaftState)):
                 why = "although all servers had recovered, and the quorum has kept its leader since"
                 self.report(
-                    FALSE_REFUSAL, f"A client's {event.f} {event.key} was refused with {event.error}, {why}", event
+                    FALSE_REFUSAL,
+                    f"A client's {event.f} {event.key} was refused with {event.error}, {why}",
+                    event,
+                    against=recovered,
                 )
 
     @handles()

@@ -43,15 +43,15 @@ class LatestOffsets(BaseChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        #: partition -> the highest high watermark of any replica of that name
-        self._highest: dict[str | None, int] = {}
+        #: partition -> the event with the highest high watermark of any replica of that name
+        self._highest: dict[str | None, ev.LeaderStart | ev.HighWatermark] = {}
         #: process -> the index of its invocation
         self._invoked: dict[int, int] = {}
 
     @handles()
     def _on_high_watermark(self, event: ev.LeaderStart | ev.HighWatermark) -> None:
-        if event.high_watermark > self._highest.get(event.key, 0):
-            self._highest[event.key] = event.high_watermark
+        if event.high_watermark > self._highest.setdefault(event.key, event).high_watermark:
+            self._highest[event.key] = event
 
     @handles(INVOKE)
     def _on_invocation(self, event: ev.ListOffsets) -> None:
@@ -62,9 +62,10 @@ class LatestOffsets(BaseChecker):
         invoked, offset, epoch = self._invoked.pop(event.process), event.offset, event.leader_epoch
         words = f"At {seconds(event.time_us)} the leader of {event.key} in epoch {epoch} listed offset {offset}"
         self.compared(RULE)
-        highest = self._highest.get(event.key, 0)
+        shown = self._highest.get(event.key)
+        highest = 0 if shown is None else shown.high_watermark
         if offset > highest:
-            self.report(RULE, f"{words}, but no high watermark was above {highest}", event)
+            self.report(RULE, f"{words}, but no high watermark was above {highest}", event, against=shown)
         partitions = [partition for partition in self.state.ledger.partitions.values() if partition.key == event.key]
         if len(partitions) > 1 or is_read_committed(event):
             return

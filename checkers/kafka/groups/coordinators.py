@@ -241,6 +241,7 @@ class ConsumerGroupStates(BaseChecker):
             f"{event.key} epoch {event.member_epoch}, but {event.partition} was not committed up "
             f"to offset {event.end_offset}: {instead}",
             event,
+            against=self.state.timeline.last(event.index, ev.HighWatermark, node=event.node, key=event.partition),
         )
 
     @handles()

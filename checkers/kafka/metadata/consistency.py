@@ -85,6 +85,7 @@ class MetadataConsistency(BaseChecker):
         if not self._keeps_broker_epochs:
             self.notes.append(f"{EPOCH_ON_RESTART.name} was not checked, because it holds only in KRaft mode")
         self._committed_end = -1
+        self._committed_in: Event | None = None
         #: end offset -> (image digest, leader epoch, event) of the first node that applied it
         self._images: dict[int, tuple[str, int, ev.MetadataApplied]] = {}
         #: (node, role) -> (end offset, event) in this incarnation
@@ -110,8 +111,8 @@ class MetadataConsistency(BaseChecker):
 
     @handles()
     def _on_high_watermark(self, event: ev.RaftHighWatermark) -> None:
-        if event.state == "leader":
-            self._committed_end = max(self._committed_end, event.high_watermark)
+        if event.state == "leader" and event.high_watermark > self._committed_end:
+            self._committed_end, self._committed_in = event.high_watermark, event
 
     @handles()
     def _on_started(self, event: ev.NodeStarted) -> None:
@@ -159,6 +160,7 @@ class MetadataConsistency(BaseChecker):
                 f"of the quorum had committed more than {max(0, self._committed_end)}. A node must apply only "
                 "committed records.",
                 event,
+                against=self._committed_in,
             )
         if self.state.metadata.new_records:
             self._check_new_records(event)
@@ -275,6 +277,7 @@ class MetadataConsistency(BaseChecker):
                 f"{event.isr} for {event.key} with partition epoch {sent}, but the partition is at {current}. The "
                 "controller must refuse a change that is based on another state.",
                 event,
+                against=self.state.last_committed(event.key, event.index),
             )
 
     def _on_partition(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
@@ -291,6 +294,7 @@ class MetadataConsistency(BaseChecker):
                 f"and partition epoch {epochs[1]}, after it had been at {before[0]} and {before[1]}. Epochs must "
                 "never decrease.",
                 event,
+                against=self.state.last_record(event.index, *key),
             )
         self._partitions[key] = epochs
 
@@ -304,6 +308,7 @@ class MetadataConsistency(BaseChecker):
                 f"The committed PartitionChangeRecord at offset {offset} changes partition {key[1]} of topic id "
                 f"{key[0]}, which does not exist at this offset.",
                 event,
+                against=self.state.last_record(event.index, key[0]),
             )
             return
         epochs[1] += 1
@@ -361,6 +366,7 @@ class MetadataConsistency(BaseChecker):
             f"The committed {kind} at offset {offset} names topic id {topic_id}, which does not exist at this offset.",
             event,
             key=name or None,
+            against=self.state.last_record(event.index, topic_id),
         )
         return False
 

@@ -186,6 +186,7 @@ class EpochFencing(BaseChecker):
                     f"from broker {event.broker} with {name} {sent}, but the current one is {current}. "
                     "It must refuse this request.",
                     event,
+                    against=self.state.last_committed(event.key, event.index) if name == "leader epoch" else None,
                 )
         registered = self._registered.get(node, {})
         for broker, member_epoch in zip(event.isr, event.broker_epochs or (), strict=False):

@@ -111,6 +111,7 @@ class DualWrites(MigrationChecker):
                     f"{describe_entry(entry)} is {is_now}, but the quorum had committed {was} at offset "
                     f"{self._versions[entry][-1][0]}.",
                     event,
+                    against=self._commit_of(self._versions[entry][-1][0]),
                 )
         self._has_taken_over = False
         self._unwritten.clear()
@@ -132,8 +133,16 @@ class DualWrites(MigrationChecker):
                 had = versions[reached][0]
                 why = f"That value is from offset {was}, but ZooKeeper already had the value of offset {had}"
             self.report(
-                BEHIND, f"At {seconds(event.time_us)} ZooKeeper got {value} for {describe_entry(entry)}. {why}.", event
+                BEHIND,
+                f"At {seconds(event.time_us)} ZooKeeper got {value} for {describe_entry(entry)}. {why}.",
+                event,
+                against=self._commit_of(versions[reached][0]) if versions else None,
             )
+
+    def _commit_of(self, offset: int) -> Event | None:
+        """Return the first event that shows the quorum's record at this offset."""
+        applied = (one for one in self.state.timeline.all(ev.MetadataApplied) if one.node not in self._ensemble)
+        return next((one for one in applied if any(record[0] == offset for record in one.records)), None)
 
     def _is_known(self, entry: Entry) -> bool:
         """Return False for an entry of a topic that the quorum does not know."""
@@ -161,4 +170,5 @@ class DualWrites(MigrationChecker):
                     f"{self._zookeeper.entries.get(entry)} there, and the quorum set it to "
                     f"{versions[place + len(due)][1]} at offset {due[-1]}.",
                     event,
+                    against=self._commit_of(due[-1]),
                 )

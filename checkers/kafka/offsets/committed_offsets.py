@@ -288,7 +288,7 @@ class CommittedOffsets(Generations):
             server = "server" if store == ZOOKEEPER else "coordinator"
             known = f"; they had {sorted({commit.offset for commit in possible})}" if possible else ""
             message = f"{fetched}. No commit that this {server} could know had that offset{known}"
-            self.report(READABLE, message, event, key=group)
+            self.report(READABLE, message, event, key=group, against=possible[0].accepted if possible else None)
             return
         later = [commit.offset for commit in possible if commit is not required]
         others = f" (or one of the later commits {sorted(later)})" if later else ""

@@ -68,6 +68,10 @@ class Generations(BaseChecker):
         """Return the group as this coordinator knows it. A new coordinator knows only what was persisted."""
         return self._groups[event.key, event.node, event.coordinator_epoch]
 
+    def _last(self, event: Event, *kinds: type[Event]) -> Event | None:
+        """Return this coordinator's last such decision about the group."""
+        return self.state.timeline.last(event.index, *kinds, node=event.node, key=event.key)
+
     @handles()
     def _started(self, event: ev.NodeStarted) -> None:
         """Forget the groups of a restarted broker.
@@ -139,9 +143,19 @@ class Generations(BaseChecker):
                 (removed.index,),
             )
         elif of_instance is not None and of_instance != member:
-            self.report(STALE, f"{accepted}, but instance {event.instance} is now member {of_instance}", event)
+            self.report(
+                STALE,
+                f"{accepted}, but instance {event.instance} is now member {of_instance}",
+                event,
+                against=self._last(event, ev.GroupMemberRemoved, ev.GroupGeneration),
+            )
         elif current is not None and generation != current:
-            self.report(STALE, f"{accepted}, but the group's generation was {current}", event)
+            self.report(
+                STALE,
+                f"{accepted}, but the group's generation was {current}",
+                event,
+                against=self._last(event, ev.GroupGeneration),
+            )
         for partition in event.offsets:
             owner = group.assigned.get(partition)
             if owner is not None and owner[1] == generation and owner[0] != member:
@@ -149,6 +163,7 @@ class Generations(BaseChecker):
                     OWNER,
                     f"{accepted} for {partition}, which is assigned to member {owner[0]} in that generation",
                     event,
+                    against=self._last(event, ev.GroupAssignment),
                 )
 
     def _check_unused(self, event: ev.Tombstone) -> None:
@@ -162,6 +177,12 @@ class Generations(BaseChecker):
                 f"The offset of group {event.key} for {partition} {ended}, although the partition is "
                 f"assigned to member {owner[0]}",
                 event,
+                against=self._last(event, ev.GroupAssignment),
             )
         elif partition is None and group.members:
-            self.report(IN_USE, f"Group {event.key} {ended}, although it has the member {min(group.members)}", event)
+            self.report(
+                IN_USE,
+                f"Group {event.key} {ended}, although it has the member {min(group.members)}",
+                event,
+                against=self._last(event, ev.GroupGeneration),
+            )

@@ -139,6 +139,7 @@ class Decisions(BaseChecker):
                 event,
                 f"used the {field.replace('_', ' ')} {epoch} of {event.key}, but only {getattr(state, field)} "
                 "is committed",
+                self.state.last_committed(event.key, event.index),
             )
 
     def _highest_possible(self, event: ev.ReplicaEvent, field: str) -> int:
@@ -158,5 +159,5 @@ class Decisions(BaseChecker):
         if 2 * len(agreed) <= members:
             self._report(event, f"{did}, but only {sorted(agreed)} of {members} members had agreed")
 
-    def _report(self, event: Event, did: str) -> None:
-        self.report(DECIDED, f"At {seconds(event.time_us)} node {event.node} {did}.", event)
+    def _report(self, event: Event, did: str, against: Event | None = None) -> None:
+        self.report(DECIDED, f"At {seconds(event.time_us)} node {event.node} {did}.", event, against=against)

@@ -182,6 +182,7 @@ class RaftSnapshots(BaseChecker):
                 f"At {seconds(event.time_us)} node {node} wrote a snapshot that ends at offset {end}, while its high "
                 f"watermark was {known}. A snapshot must contain only committed records.",
                 event,
+                against=moved,
             )
         batch = self._logs[node].ending_at_or_after(end)
         if batch is not None and batch.epoch != epoch:

@@ -25,7 +25,7 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import OK
+from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL, KAFKA
 
@@ -61,8 +61,9 @@ class Commitment(BaseChecker):
         #: (broker, topic-partition, topic id) -> its log end offset; and -> its high watermark
         self._ends: dict[tuple[int | None, str, str], int] = {}
         self._high_watermarks: dict[tuple[int | None, str, str], int] = {}
-        #: topic-partition -> the highest high watermark that any replica has had
+        #: topic-partition -> the highest high watermark that any replica has had; and -> the event that showed it
         self._highest: dict[str, int] = {}
+        self._highest_in: dict[str, Event] = {}
         #: (group, topic-partition, offset) -> the first record of that commit: (its offset, its partition, event)
         self._commits: dict[tuple[str, str, int], tuple[int, str, int]] = {}
 
@@ -80,7 +81,7 @@ class Commitment(BaseChecker):
             return
         high_watermark = self._high_watermarks[replica] = event.high_watermark
         if high_watermark > self._highest.get(key, 0):
-            self._highest[key] = high_watermark
+            self._highest[key], self._highest_in[key] = high_watermark, event
         end_offset = self._ends.get(replica)
         self.compared(WITHIN)
         if end_offset is not None and high_watermark > end_offset:
@@ -89,6 +90,7 @@ class Commitment(BaseChecker):
                 f"Broker {event.node} had the high watermark {high_watermark} for {key} at "
                 f"{seconds(event.time_us)} ({event.f}), but its log ended at offset {end_offset}",
                 event,
+                against=self._last_change(event, ev.LogAppend, ev.LogOpened, ev.LogTruncate, ev.LeaderStart),
             )
 
     @handles()
@@ -103,6 +105,7 @@ class Commitment(BaseChecker):
                 f"Broker {event.node} acknowledged {event.records[0]} at offset {event.base_offset} of "
                 f"{event.key} at {seconds(event.time_us)}, but its high watermark was only {high_watermark}",
                 event,
+                against=self._last_change(event, ev.LogOpened, ev.LeaderStart, ev.HighWatermark),
             )
 
     @handles(OK)
@@ -117,6 +120,7 @@ class Commitment(BaseChecker):
                 f"record is at offset {event.record_offset} of {key}, {self._not_committed(key)}",
                 event,
                 key=key,
+                against=self._highest_in.get(key),
             )
 
     @handles(OK)
@@ -131,6 +135,7 @@ class Commitment(BaseChecker):
                     f"{self._not_committed(key)}",
                     event,
                     key=key,
+                    against=self._highest_in.get(key),
                 )
 
     @handles()
@@ -154,7 +159,12 @@ class Commitment(BaseChecker):
                     event,
                     (accepted,),
                     key=key,
+                    against=self._highest_in.get(key),
                 )
+
+    def _last_change(self, event: Event, *kinds: type[Event]) -> Event | None:
+        """Return the last such event of the same replica."""
+        return self.state.timeline.last(event.index, *kinds, node=event.node, key=event.key)
 
     def _not_committed(self, key: str) -> str:
         return f"but no replica's high watermark had been above {self._highest.get(key, 0)}"

@@ -35,6 +35,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_OBSERVED, NOT_YET_DUE, Cause
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
 from fencepost.checkers.state.shared import SharedState
@@ -232,6 +233,7 @@ class Replication(BaseChecker):
                     node=log.node,
                     key=partition.key,
                     cause=cause,
+                    against=self.state.timeline.last(NOW, ev.HighWatermark, node=other.node, key=partition.key),
                 )
 
     # --- in-sync replicas -----------------------------------------------------------------------------------------

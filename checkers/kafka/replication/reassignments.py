@@ -52,4 +52,5 @@ class Reassignments(BaseChecker):
                     f"{sorted(lagging)} had not joined the ISR {list(after.isr)}",
                     event,
                     key=key,
+                    against=self.state.last_committed(key, event.index),
                 )
