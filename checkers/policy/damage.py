@@ -1,4 +1,12 @@
-"""What forced and catastrophic faults have destroyed, as far as the history shows it."""
+"""What forced and catastrophic faults have destroyed, as far as the history shows it.
+
+Kafka's guarantees rest on *assumptions*: committed records and metadata survive somewhere, and clocks do not jump. Some
+faults go beyond that on purpose, for example by wiping the disks of all replicas. The policy, which decides whether a
+finding is a violation, asks these two classes whether such a fault explains it.
+
+A *forced* fault is one that the user wrote, and that was injected although it was not safe. A *catastrophic* fault is
+meant to break an assumption.
+"""
 
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -1,4 +1,9 @@
-"""The state that all checkers share. The suite updates it once for each event, before any checker gets that event."""
+"""The state that all checkers share. The suite updates it once for each event, before any checker gets that event.
+
+Each *part* is one view of the cluster that many rules need, such as the committed metadata or the replicas' logs. It is
+built from the events alone, once for all checkers. The methods here answer the questions that need several parts, above
+all whether a topic may have been in deletion at some time.
+"""
 
 from itertools import pairwise
 from typing import NoReturn

@@ -1,4 +1,9 @@
-"""Ask the checkers that read every other run what a scripted run has lost or duplicated."""
+"""Finds the lost and duplicate records of one of the scripted runs of `advise`.
+
+A scripted run writes to one partition, goes through one failure, and reads the partition back. It uses the same checker
+as every other run, so that `advise` cannot disagree with them. Only the question differs: a write with acks=1 is also
+expected to survive, because the user wants to know what can be lost, not whether Kafka is to blame.
+"""
 
 from collections.abc import Sequence
 from typing import Any, NamedTuple

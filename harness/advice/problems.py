@@ -1,4 +1,12 @@
-"""What is wrong before any failure, or cannot be simulated, and what that does to the rows of a table."""
+"""Finds what is wrong with a cluster before any failure, or cannot be simulated, and marks the rows that this affects.
+
+`advise` simulates failures, one *row* of its table for each kind. That misses two things. The cluster may be broken
+already, as with min.insync.replicas above the number of replicas. Or it may use a setting that the model lacks. Each is
+a `Problem`, with advice and, where settings can remove it, the changes.
+
+A problem with a `gap` keeps its rows from passing, so they are UNKNOWN. The *subject* is a group of topics with the
+same settings; its `state` has the replicas of its weakest partition.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace

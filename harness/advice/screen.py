@@ -1,4 +1,11 @@
-"""The default answer of `advise`: what to do, the gates and a condensed table, in at most 30 lines."""
+"""The default answer of `advise`: what to do, the gates and a condensed table, in at most 30 lines.
+
+The table has a *row* for each kind of failure; rows with the same outcome share a line. A *gate* is a row that the user
+wants to pass, as with `--must-survive`.
+
+The parts are added to a `_Page` in the order of their importance, each only if it still fits. The needed changes come
+first. If they do not all fit, the page is built again with a shorter table, and then with shorter sentences.
+"""
 
 import textwrap
 from collections.abc import Iterator, Sequence

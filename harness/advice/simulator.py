@@ -1,4 +1,9 @@
-"""Runs the scenarios of rows, in one process or several, and never the same one twice."""
+"""Runs the simulations of `advise`, in one process or several, and never the same one twice.
+
+A *row* is one kind of failure, and has several *cases*: scripted scenarios, or seeds for random faults. The *subject*
+is the group of topics, with its cluster, that they run against. The search for improvements asks for many tables that
+share cases, so each outcome is kept by its cluster and its case.
+"""
 
 import json
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,4 +1,9 @@
-"""The part of the answer of `advise` that says what an open transaction and a rebalance cost."""
+"""The part of the answer of `advise` that says what an open transaction and a rebalance cost.
+
+`Stalls` has the times for which consumers stood still in simulations with the user's settings: after a producer crashed
+in a transaction, and when a member of a group joined, left, crashed or stopped polling. Its `problems` say why a part
+could not be measured.
+"""
 
 from typing import Any
 

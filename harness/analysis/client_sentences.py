@@ -1,10 +1,17 @@
-"""The sentences whose words depend on an event's values: about groups, transactions and an application's requests."""
+"""The sentences whose words depend on an event's values: about groups, transactions and an application's requests.
+
+Explanations, reports and the debugger show each event as one sentence, without its time. Most kinds of event have a
+fixed template; these need code. The `..._words` functions return only the predicate, which follows the name of a node.
+An operation has two events, its invocation and its completion, and each gets its own sentence: "instance 0 began to
+commit ...", then "instance 0 committed ...".
+"""
 
 from collections.abc import Sequence
 
 from fencepost.harness.text.words import joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.plurals import count
 
 _CHANGES = {
@@ -74,7 +81,7 @@ def group_change_words(event: ev.ConsumerGroupChanged) -> str:
 
 def _names(partitions: Sequence[str]) -> str:
     """Return partitions such as `orders@1f-0` without their topic ids."""
-    return joined(f"{partition.partition('@')[0]}-{partition.rpartition('-')[2]}" for partition in partitions)
+    return joined(f"{topic_id.partition('@')[0]}-{index}" for topic_id, index in map(split_partition, partitions))
 
 
 # --- transactions -----------------------------------------------------------------------------------------------------

@@ -1,4 +1,14 @@
-"""Generate the schedule and the workload that a spec lacks, so that the two fit each other."""
+"""Generates the fault schedule and the clients' operations of a simulated run, unless its spec has them.
+
+A *spec* describes a run. Whatever the user has not fixed follows from its seed, through named random streams, so one
+choice does not change another. The workload is built in layers: writes and reads, then the life cycles of topics and
+group members, then transactions. `fault_timing_of` tells the fault generators what they can aim at, and which timeouts
+a fault must outlast.
+
+`spec.draws_cluster` means that the seed also chooses settings of the cluster, and `spec.sources` marks these as
+GENERATED. `spec.draw_from` names the kinds of fault to choose from. `Phases` has the times at which the faults begin
+and are healed.
+"""
 
 from dataclasses import replace
 from functools import partial
@@ -132,6 +142,7 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
 
 
 def _coordinators_percent(spec: RunSpec, config: EffectiveConfig) -> int:
+    """Return the share of seeds whose faults hit only the coordinators of groups and transactions."""
     is_chosen = GENERATED in map(spec.sources.get, ("group.protocol", "partition.assignment.strategy"))
     if uses_transactions(replace(spec, draws_cluster=False)) or (config.client.configures_groups and not is_chosen):
         return _ASKED_PERCENT

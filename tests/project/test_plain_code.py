@@ -30,6 +30,9 @@ def objection(node: ast.AST) -> str | None:
             return "do not compute with a Boolean"
         case ast.AugAssign(op=ast.Add() | ast.Sub()) if is_boolean(node.value):
             return "do not compute with a Boolean"
+        case ast.Call(func=ast.Attribute(attr="rpartition" | "rsplit") as method, args=[ast.Constant(value="-"), *_]):
+            if re.search("key|partition", ast.unparse(method.value)):
+                return "parse a partition's name with histories.partition_names"
         case ast.Call(args=args) if len(args) > MOST_POSITIONAL:
             if not all(isinstance(one, ast.Constant) and isinstance(one.value, str) for one in args):
                 return "name the arguments"
@@ -55,6 +58,7 @@ def test_the_source_is_plain() -> None:
         "for x in xs if ready else (): pass",
         "lines = [line] * is_new",
         "total += code != 0",
+        "topic = event.key.rpartition('-')[0]",
         "Row(a, b, c, d, e, f, g, h)",
         'class Row:\n """held: in how many runs."""',
     ],

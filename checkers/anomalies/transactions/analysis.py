@@ -1,4 +1,9 @@
-"""The steps that the list and register analyses share: collect evidence and anomalies within a budget."""
+"""The steps that the list and register analyses share: collect evidence and anomalies within a budget.
+
+An analysis looks for anomalies in a history of transactions. Some show in one read, such as a read of an aborted write.
+The others are cycles in the graph of dependencies between transactions. `AnalysisState` collects both kinds. The
+*budget* limits the time and the memory: its `spend` raises `Exhausted`, and what was found until then is kept.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager

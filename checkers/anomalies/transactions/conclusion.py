@@ -1,4 +1,12 @@
-"""Builds the report: which anomalies the requested levels forbid, and which levels are ruled out."""
+"""Builds the report: which anomalies the requested levels forbid, and which levels are ruled out.
+
+An isolation level, also called a model, is defined by the kinds of anomaly that it forbids. The analysis has found
+anomalies of any kind. Here those that no requested level forbids are marked as allowed, so that they do not affect the
+verdict.
+
+Example: a history with write skew (G2-item) is checked for snapshot isolation. The anomaly is listed as allowed, the
+verdict is valid, and `serializable` is among the levels that are ruled out.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields, replace

@@ -1,4 +1,9 @@
-"""Explains a cycle: lists its transactions, and gives the reason for each edge in one sentence."""
+"""Explains a cycle of transactions: lists them, and says in one sentence why each came before the next.
+
+An edge of the cycle is the order of one process, real time, or a dependency through data: one transaction read or
+overwrote what the other wrote (wr, ww), or overwrote what the other read (rw). The caller words the data edges, because
+lists, registers and logs show them differently.
+"""
 
 from collections.abc import Callable
 from typing import Any

@@ -1,4 +1,9 @@
-"""The writer of each value, and the anomalies that lists and registers share: G1a, G1b, lost-update."""
+"""Indexes a history of transactions by the values that they wrote, and finds the anomalies that need no more.
+
+Each value is written to a key only once, so a read shows which transaction it read from. A transaction is a list of
+(function, key, value). It is `ok`, has failed, or is indeterminate (`info`). The anomalies here are the same for lists
+and for registers: G1a (aborted read), G1b (intermediate read) and lost-update.
+"""
 
 from collections.abc import Callable, Iterator
 from functools import cached_property

@@ -1,5 +1,9 @@
 """Cycles that `prefix` and `update-serializable` forbid, although these levels permit the general kind.
 
+A cycle is one of dependencies between transactions: the later one read what the earlier wrote (wr), overwrote what it
+wrote (ww), or overwrote what it read (rw). `prefix` forbids a cycle in which each rw edge follows a wr edge.
+`update-serializable` forbids one among the transactions that write.
+
 Both searches use a graph of *states*: state 2n is transaction n, and state 2n + 1 is transaction n reached by a wr
 edge.
 """

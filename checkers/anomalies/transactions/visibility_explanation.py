@@ -1,4 +1,12 @@
-"""Explains the anomalies that `weak_levels` finds."""
+"""Explains the anomalies that `weak_levels` finds.
+
+A transaction is *visible* to another that has read one of its writes, or that follows it in its session. For causal
+consistency, a chain of such steps counts too. `parents` has these steps: for each transaction, those that it directly
+follows. The weak levels demand that a read misses no write of a visible transaction.
+
+`missed` explains a read that plainly lacks such a write. `cycle` explains reads of registers that force the writes into
+a circular order.
+"""
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
@@ -38,12 +46,14 @@ class VisibilityExplanation:
         """Explain a read that misses the write of a visible transaction."""
         self._visible(writer, read.reader)
         written = self._seen.written[writer][read.key]
-        lacks = (
+        omission = (
             f"without {literal(written)}, which {self._name(writer)} appended"
             if self._lists
             else (f"although {self._name(writer)} wrote {shown(written)}")
         )
-        self._lines.append(f"But {self._name(read.reader)} read {key_name(read.key)} = {shown(read.value)}, {lacks}.")
+        self._lines.append(
+            f"But {self._name(read.reader)} read {key_name(read.key)} = {shown(read.value)}, {omission}."
+        )
         self._step("rw", read.reader, writer, read.key, read.value, written)
         return self._anomaly()
 

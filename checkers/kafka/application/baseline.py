@@ -1,5 +1,9 @@
 """`--expect baseline` and `--expect final`: compares the output of a pipeline with that of a run without faults.
 
+That run's output is the *baseline*, which the header has as hashes. A pipeline reads the topics `sources` and writes
+the topics `sinks`. Without sinks, its output is the ids that a command prints. It is *done* if its consumer groups have
+no record left, or if it commits no offsets and has ended as planned.
+
 *SameOutput.* Records are compared by key and value. `baseline` wants the same records, and those of a key in the same
 order. `final` wants the same last value for each key. A missing record or value counts only once the application is
 done.

@@ -1,4 +1,17 @@
-"""Says who is at fault for the damage in a pipeline, from what the requests show."""
+"""Says who is at fault if a pipeline has skipped, repeated or reordered a record, and what to change.
+
+It does not decide whether there is a violation. It only explains one, from the requests that the application sent: its
+fetches, produces and commits, its stops, and its failed calls to a database. Each function tries the possible causes
+from the most specific to the most general. The answer is a `Blame`: a party (the application, its client library or a
+setting), the evidence, and advice.
+
+A `Stored` is a record in a topic, with the `send` that wrote it: one attempt to produce a batch. A send's `owner` is
+the instance that made it, and its `life` tells apart the processes of that instance. A *delivery* is a fetch response
+that had the record.
+
+Example: an input has no output. An instance committed past it, and was then killed. So the application is at fault, and
+should commit only after the output is stored.
+"""
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise

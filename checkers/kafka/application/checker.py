@@ -1,4 +1,17 @@
-"""The verdict about a real application, from its requests, the final logs and the header's `application`."""
+"""Checks a real application: its writes, its progress, its pipelines, and the user's `--verify` command.
+
+The history has the requests that the application sent, and the logs as they were at the end. The header's *facts* add
+what only the harness knows, such as which topics form a pipeline and how the processes ended. Nearly all work is done
+in `finish`, one claim after another:
+
+- Writes: each acknowledged record is in the log, once and in order.
+- Progress: its consumers and producers went on after the faults.
+- Pipelines: each input has one output, or the output equals that of a run without faults.
+- Verification: the user's command has succeeded.
+
+A *claim* is one thing that the run is to show. `turn_to` chooses the claim to which the following comparisons,
+violations and gaps belong. A *gap* says why something could not be checked, and makes the verdict UNKNOWN.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

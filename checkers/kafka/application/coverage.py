@@ -1,4 +1,12 @@
-"""Says what of an application was checked, and what was not, with the option that would check it."""
+"""Words the lines `checked` and `not checked` of an application's result. It changes no verdict.
+
+VALID says little if the test has covered little. So each thing that the run says nothing about gets a phrase, with the
+option that would check it. Example: "what became of the records read from orders (--pipeline, --output-ids)".
+
+The inputs are the results of the other checks: `losses` has the writes that were compared with each log, and `progress`
+has how far each consumer group has come. A send whose `owner` is None was made by the setup or by a feed, not by the
+application.
+"""
 
 from collections import Counter
 from collections.abc import Mapping

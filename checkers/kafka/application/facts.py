@@ -1,4 +1,9 @@
-"""What the header's `application` says about a run. Runs of earlier versions have only the first five fields."""
+"""What the checkers must know about an application's run, and cannot see in its requests.
+
+The harness writes these facts into the history's header, as `application`, so a stored run can be checked again. They
+say what was asked for, such as the pipelines, and how the processes and the user's commands ended. Runs of earlier
+versions have only the first five fields.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields

@@ -1,4 +1,15 @@
-"""Finds out how far a group of the application has come, and when it last moved on."""
+"""Finds out how far a consumer group of the application has come, and when it last moved on.
+
+The result is a `Standing`, from which the check of progress decides whether the group is stuck. Everything is read from
+the requests that the consumers sent, and from the logs:
+
+- The group's *position* in a partition is its committed offset. The records beyond it are *left*.
+- A record *arrives* when it becomes readable: at its acknowledgement, or at the commit of its transaction.
+- The group *owes* progress only in the topics that are its inputs. It may be assigned others, and never read them.
+
+Example: orders-0 has ten records, and the group has committed offset 7. Three are left, and the oldest of them has
+waited since its arrival.
+"""
 
 from bisect import bisect_right
 from collections import Counter
@@ -146,6 +157,10 @@ def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
 
 
 def _add_partition(standing: Standing, partition: Partition, now_us: int, faults_end_us: int, expired: int) -> None:
+    """Add one partition to the standing: the steps forward in it, and the records that are left.
+
+    expired: the offset below which retention has deleted its records.
+    """
     assert partition.log is not None
     group, batches = standing.group, partition.log.batches
     instances = group.instances

@@ -1,5 +1,9 @@
 """`--expect each`: each input of a pipeline has one output with the same id, and the records of a key keep their order.
 
+A pipeline reads the topics `sources` and writes the topics `sinks`. `Pipeline` groups the committed records of each
+side by their ids, which are hashes, and compares the two. If the ids cannot be relied on, for example because a record
+has none, it gives a *gap*, a reason for UNKNOWN, and blames nobody.
+
 *NoSkippedInput.* Topics are read as a consumer with `read_committed` would. An input without output is skipped only if
 every group that reads its partition has committed beyond it. Without commits, a later input must have an output, and
 the application must be done.

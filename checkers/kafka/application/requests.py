@@ -1,4 +1,16 @@
-"""Reads the requests of a real application. Each batch in a Produce request is a send of its own."""
+"""Rebuilds from a history what a real application has sent, read and committed. It checks nothing itself.
+
+The cluster records each request of a client as an `app-...` operation, and the final logs as observations.
+`ApplicationReader` sorts them by partition and by consumer group, for the checks of writes, progress and pipelines. A
+method with `@handles` gets the events of the types in its annotation.
+
+A *send* is one batch in one Produce request, so a retry is another send. Its `promise` is the event from which its
+records must stay: the acknowledgement, or the commit of its transaction. Without one, its fate is open from the event
+`indeterminate_from` on. Its `owner` is the instance of the application, or None for the setup and the feeds. Its `life`
+counts how often that instance had been stopped before.
+
+The history has no record's content, only keyed hashes of it.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -353,6 +365,7 @@ class ApplicationReader(Reader):
         partition.finals = [partition.log]
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, ev.LeaderStart | None]:
+        """Return the setting that permitted the loss of a send, and the leader that started without it, if known."""
         end_offset = NEVER if send.offset is None else send.offset + len(send.records)
         later = (one for one in partition.leaders if isinstance(one, ev.LeaderStart) and one.index > send.sent.index)
         leader = next((one for one in later if one.end_offset < end_offset), None)

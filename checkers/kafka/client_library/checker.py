@@ -1,4 +1,14 @@
-"""The verdict about a client library, from what its driver printed, its requests and the final logs."""
+"""Checks a Kafka client library: did it tell its user the truth, and did it go on after the faults?
+
+The library runs inside a *driver*, a small program that prints each call and its result. Each instance of the driver
+has one *role*: producer, consumer, or pipeline (a transactional copy from one topic to another). For each role, the
+printed lines are compared with the requests that the cluster got, and with the final logs. Each *guarantee* is one rule
+of one role.
+
+A finding is a violation only if it must be the library's fault. If the driver broke the line protocol or has wrong
+settings, or if the cluster itself lost records, the result is a *gap* instead: a reason for UNKNOWN. So is a guarantee
+for which nothing was compared, except in a *case*, which is a short run with one chosen fault.
+"""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,12 @@
-"""Checks that a library neither aborts its process, nor gives up after a single retriable error."""
+"""Checks that a library neither aborts its process, nor gives up after a single retriable error.
+
+The library runs inside a *driver*, a small program that prints its calls and errors; `reports` has those lines beside
+the requests. A driver's own crash is not held against the library. An abort is, if it came inside a call of the library
+or after a fault.
+
+The second check applies only to a run whose single fault is one retriable error. The library must retry then, and so
+may neither fail a send nor report a fatal error.
+"""
 
 from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import RETRIES, SURVIVES, Feature, Role

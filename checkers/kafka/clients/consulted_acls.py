@@ -134,7 +134,7 @@ class ConsultedAcls(BaseChecker):
 
     @handles(OK)
     def _check(self, event: Checked) -> None:
-        if isinstance(event, ev.Produce) and f"topic:{event.key.rpartition('-')[0]}" not in self._acls:
+        if isinstance(event, ev.Produce) and f"topic:{topic_of(event.key)}" not in self._acls:
             return  # The usual case.
         if event.f in self._unchecked or (isinstance(event, ev.Poll) and not event.records):
             return

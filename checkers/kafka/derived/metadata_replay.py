@@ -1,4 +1,8 @@
-"""A replay of the committed metadata records into the rows of `derived-state`, at any past offset.
+"""Computes what the cluster's metadata must be at any offset, by applying the committed metadata records in order.
+
+Nodes report their own copy of the metadata in `derived-state` observations, as *rows*: names with values, such as
+"topic/orders" with its id. This replay gives the rows that they are compared with. It remembers each change, so it can
+go back to the offset that a node had reached.
 
 It shares no code with the model's image. Brokers and partitions come from the metadata view, which merges their
 change records.

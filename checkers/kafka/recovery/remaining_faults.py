@@ -1,4 +1,12 @@
-"""Explains why a service does not work after the faults: it waits for a failed node, or for a stuck transaction."""
+"""Explains why clients still cannot use a service after the faults have ended.
+
+Some faults remain for good, such as a broker that never returns. The `survivors` are the nodes that still run. A
+service, such as joining a group or deleting a topic, may then fail without any bug: it waits for the failed node, or
+for a transaction that cannot end without that node.
+
+Each function returns a `Cause`. One with a `reason` makes the finding an expected loss. Without one, the finding stays
+a violation, and the cause only adds its sentence.
+"""
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule

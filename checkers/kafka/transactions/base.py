@@ -1,4 +1,10 @@
-"""The base class of the checkers of transactions, and the rules that several of them report."""
+"""The base class of the checkers of transactions, their shared rules, and the causes that may explain a finding.
+
+A transaction is written to several logs: those of its records, that of its offsets, and its coordinator's. If one of
+them has lost committed records in a way that Kafka allows, the transaction's guarantees cannot hold. So a checker
+describes each finding by a `Subject`: the partitions and transactional ids that it rests on, and since which event.
+`cause_for` returns the loss, or the known flaw of Kafka, that affects this subject, if there is one.
+"""
 
 from collections.abc import Iterable
 from typing import Any
@@ -87,7 +93,11 @@ class TransactionChecker(BaseChecker):
 
 
 def is_in_memory(header: Header, shared: SharedState, state: State) -> bool:
-    """Whether the state's append cannot have failed. A failed one stays in the log, but not in memory."""
+    """Whether a coordinator has certainly taken over a state that it wrote.
+
+    That is so if the record was replicated in time, and no leader, ISR or coordinator changed meanwhile. An append that
+    has failed stays in the log, but not in memory.
+    """
     shown, limit_us = state.replicated, state.event.timeout_us
     if state.name == DEAD:
         limit_us = header.timing.get("request_timeout_us", 0)

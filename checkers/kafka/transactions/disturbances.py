@@ -1,4 +1,13 @@
-"""Finds what can have given a transactional producer an error about its id, its epoch or its sequence."""
+"""Finds what can have given a transactional producer an error about its id, its epoch or its sequence.
+
+Such an error is a violation unless something explains it. There are two explanations:
+
+- The producer lost its transactional id: a rival initialised it, its transaction timed out, or the id expired. The
+  coordinator's log shows that, as states whose `why` says what wrote them.
+- A partition's leader forgot the producer, or its verification of a batch, after producer.id.expiration.ms.
+
+`shared` is the checkers' common view of the history. Its `timeline` finds events before or after an index.
+"""
 
 from collections.abc import Iterator, Sequence
 

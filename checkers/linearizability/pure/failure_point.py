@@ -1,4 +1,13 @@
-"""Describes the configurations at the return where a search failed."""
+"""Describes where a search for a linearization got stuck, for the explanation of the failure.
+
+The search walks through the history, and keeps a *frontier*: all configurations that are possible so far. A
+configuration is a state of the model, with bit sets of the pending and the crashed (indeterminate) operations that it
+has linearized. The search fails at the return of an operation that no configuration can place; the `window` has the
+operations that are open then.
+
+The result lists the simplest configurations. Each has its order of operations only from where that departs from the
+first one's.
+"""
 
 from collections.abc import Sequence
 from typing import Any

@@ -1,4 +1,9 @@
-"""Builds a counterexample from a search's failure point: it resolves indexes and gets the reasons from the model."""
+"""Builds the counterexample that shows why a history is not linearizable.
+
+The search has failed at one operation, which it could place in no order. Its *failure point* lists the states that the
+object could be in by then, each with the order that leads there, as indexes of operations. Here the model is asked why
+the operation is illegal in each state, and why it does not help to put a pending operation first.
+"""
 
 from collections.abc import Sequence
 from typing import Any

@@ -1,4 +1,15 @@
-"""The messages of a trace that can explain something: late ones, refused ones, repeated ones and rare ones."""
+"""Finds the messages between nodes that can explain a violation: late, refused, repeated and rare ones.
+
+A history has only what the nodes did. A *trace* comes from a replay, and adds each message that they sent, with the
+simulation *step* that sent it and the one that read it. `Exchanges` pairs requests with responses, and finds the
+request that a node was handling when it recorded an event.
+
+Most messages are *steady*: they flow all the time, as fetches and heartbeats do. Equal ones form a *series*, of which
+only the first and the late ones are of interest.
+
+A *remark* is a sentence about a message, with a weight: CONTEXT helps to understand it, UNUSUAL is worth a look, and
+CONTRARY means that a node acted against the state of the cluster. `past` gives that state at any event.
+"""
 
 import re
 from bisect import bisect_right
@@ -108,6 +119,7 @@ class Exchanges:
         return None
 
     def _signature(self, request: Message) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
+        """Return the kind of a request and its outcome. Consecutive requests that agree in both form a series."""
         response = self.response(request)
         parts = [part for one in (request, response) if one is not None for part in messages.parts_of(one.content)]
         flags: list[Any] = [fact for _, fact in parts if isinstance(fact, bool)]

@@ -1,4 +1,11 @@
-"""Reads any message of the model by its fields: its name, its error, what it is about, and its words."""
+"""Describes any message between simulated nodes, for the explanation of a violation.
+
+The model has many classes of message, and this module knows none of them in full. It walks through a message's fields
+and goes by their names: one with an `xid` is for ZooKeeper, and one with a `controller_epoch` comes from a controller.
+So a new kind of message needs no code here.
+
+A `Message` has the model's object as its `content`. For a response, `answers` is the request.
+"""
 
 import re
 from collections.abc import Collection, Iterator
@@ -29,6 +36,7 @@ _BULK = ("batches", "records", "keys", "entries", "value", "stat", "live_leaders
 
 
 def parts_of(content: Any) -> list[tuple[str, Any]]:
+    """Return the names and values of the fields of a named tuple or a dataclass; none for anything else."""
     names = getattr(content, "_fields", None) or (content.__dataclass_fields__ if is_dataclass(content) else ())
     return [(name, getattr(content, name)) for name in names]
 
@@ -165,6 +173,7 @@ def is_steady(message: Message) -> bool:
 
 
 def written_paths(request: Message) -> set[str]:
+    """Return the znodes that a request to ZooKeeper creates or sets."""
     operations = (fact.partition(" ") for name, fact in leaves(request.content) if not name)
     return {path for operation, _, path in operations if operation in ("Create", "SetData")}
 

@@ -1,4 +1,12 @@
-"""Chooses at most six steps that lead to a violation, and puts them into sentences."""
+"""Chooses at most six steps that lead to a violation, and puts them into sentences.
+
+A *candidate* is an event or a message before the violation. It has a `score` for how much it explains, a `closeness`
+from 0 to 1 to what the violation is about (its *subject*), and *remarks*: sentences on what is unusual about it. A
+*step* is what one node did in one moment, so it may have several candidates, each as a clause.
+
+`choose` takes the best candidate, adds those of the same moment to its step, lowers the scores of candidates that would
+repeat it, and goes on. `Wording` then writes each step: "broker 1 received ..., then became the leader ... at 6.100 s".
+"""
 
 import re
 from collections.abc import Sequence

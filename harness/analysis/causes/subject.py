@@ -1,4 +1,12 @@
-"""What a violation is about, and how closely an event concerns that."""
+"""Finds what a violation is about, and how closely an event concerns that, to choose the steps of its explanation.
+
+The *subject* is the violation's partitions, groups, transactional ids and nodes. They come from its fields and from the
+events that show it. An explanation should also show what the violation's message mentions, so the times, offsets, nodes
+and names in that text count too. They only rank events; no verdict depends on them.
+
+Example: a record of orders-0 is lost. An election in orders-0 has the closeness 1, a fault on a broker with one of its
+replicas 0.8, and a write to another topic 0.
+"""
 
 import re
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,13 @@
-"""Remarks about the events of a partition: how the replicas' logs and the controller's metadata stood."""
+"""Says what is unusual about an event of a partition, for the explanation of a violation.
+
+Each public function takes one kind of event, and compares it with the replicas' logs and the committed metadata at that
+moment, which `past` gives. It yields *remarks*: sentences that are shown beside the event. A remark's weight says how
+much it explains: CONTEXT helps to understand, UNUSUAL is worth a look, and CONTRARY means that the node acted against
+the state of the cluster. No verdict depends on remarks.
+
+Example: broker 2 becomes the leader. The remark is "broker 2 had a log that ended at offset 57, but the records below
+offset 58 were committed".
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
@@ -22,7 +31,7 @@ def _committed(past: Past, partition: str, before: int) -> PartitionMetadata:
     return past.metadata.at(before - 1).partitions.get(partition, _NO_PARTITION)
 
 
-def _lack(log: Log, committed: Log) -> str | None:
+def _missing_records(log: Log, committed: Log) -> str | None:
     """Say which committed records a replica lacks, if any."""
     offset = log.differs_from(committed)
     if offset is not None:
@@ -37,13 +46,13 @@ def _unfit(past: Past, event: Event, partition: str, members: Iterable[int]) -> 
     leaders = [logs.of(node) for node, one in past.replicas(partition).at(event.index).items() if one.leads]
     # If the leader lacks them too, they were lost before, and this is only a consequence.
     is_origin = isinstance(event, ev.LeaderStart | ev.MetadataWrite) or not (
-        leaders and _lack(leaders[0], logs.committed)
+        leaders and _missing_records(leaders[0], logs.committed)
     )
     is_kraft = event.node in past.quorum or not past.header.zookeepers
     for member in members:
         name, broker = past.names(member), metadata.brokers.get(member)
-        if lack := _lack(logs.of(member), logs.committed):
-            words = f"{name} {lack}, but the records below offset {logs.committed.end} were committed"
+        if missing := _missing_records(logs.of(member), logs.committed):
+            words = f"{name} {missing}, but the records below offset {logs.committed.end} were committed"
             yield Remark(CONTRARY if is_origin else CONTEXT, words)
         elif stop := past.stopped(member, event.index):
             yield Remark(UNUSUAL + 1, f"{name} had been down since {seconds(stop.time_us)}")
@@ -72,10 +81,10 @@ def high_watermark(past: Past, event: ev.HighWatermark) -> Iterator[Remark]:
     isr, own_isr, proposal = _committed(past, event.key, event.index).isr, list(event.isr or ()), _proposal(past, event)
     pending = f"the ISR that it had proposed {at(proposal)}" if proposal else "its own ISR"
     for member in dict.fromkeys([*isr, *(event.maximal_isr or ()), *(proposal.isr if proposal else ())]):
-        if lack := _lack(logs.of(member), own):
+        if missing := _missing_records(logs.of(member), own):
             where = f"the controller's ISR {list(isr)}" if member in isr else pending
             view = "" if member in own_isr else f"; the leader's own ISR was {own_isr}"
-            yield Remark(CONTRARY, f"{past.names(member)}, a member of {where}, {lack}{view}", proposal)
+            yield Remark(CONTRARY, f"{past.names(member)}, a member of {where}, {missing}{view}", proposal)
     if len(own_isr) < (event.min_isr or 0):
         yield Remark(UNUSUAL, f"its ISR {own_isr} was smaller than min.insync.replicas={event.min_isr}")
 

@@ -1,4 +1,11 @@
-"""All remarks about one event. Those about epochs apply to every observation, also to one that is not listed here."""
+"""Collects the remarks about one event: what is unusual about it, given the cluster's state at that moment.
+
+Explanations show a remark beside its event, and prefer events with strong remarks. The weights are CONTEXT, UNUSUAL,
+and CONTRARY for a node that acted against the state of the cluster. `past` gives that state at any event.
+
+The table names the functions that know each kind of event. The two remarks about epochs apply to every observation: a
+request with another epoch than its receiver's, and a leader that acts in an epoch that has ended.
+"""
 
 from collections.abc import Callable, Collection, Iterator
 from typing import Any

@@ -1,4 +1,12 @@
-"""`--feed`: writes an application's input at a steady rate while it runs."""
+"""`--feed`: writes an application's input at a steady rate while it runs.
+
+A thread wakes up at each tick, and writes the records that have become due, or sends them as HTTP requests. The input
+must outlast the faults, or the run cannot show that the application recovered. So unless the user gave a duration, the
+feed goes on until its owner reports the recovery.
+
+Where runs are compared with each other, each must get the same input. The feed then pauses before its last records, and
+writes them after the recovery.
+"""
 
 import math
 import threading
@@ -76,6 +84,7 @@ class Feeder:
         return round((self._server.monotonic_s() - self._began_s) * 1_000_000)
 
     def _run(self) -> None:
+        """Write until the end. `fed_us` is how much of its duration is written, `held_us` how long it has paused."""
         fed_us = held_us = 0
         tick_s = min(_MOST_TICK_S, max(_LEAST_TICK_S, 1 / max((feed.per_second for feed in self._feeds), default=1)))
         while self._feeds and fed_us != self._end_us and not self._is_over.is_set():

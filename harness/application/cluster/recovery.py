@@ -1,4 +1,12 @@
-"""Lets the cluster recover after the application has ended, so that its logs can be read."""
+"""Lets the cluster recover after the application has ended, so that its logs can be read.
+
+The final logs decide the verdict, and a partition without a leader has none. So the faults are ended, and the cluster's
+clock is moved ahead until its nodes agree again. If the user's checking commands are still to run, the cluster keeps
+serving meanwhile.
+
+`server` serves the simulated cluster on sockets, and `execution` is that cluster with its history. `course` collects
+what the harness knows about the run.
+"""
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.deployment.course import Course
@@ -50,4 +58,5 @@ def why_unavailable(execution: WireExecution) -> str | None:
 
 
 def _aftermath_us(course: Course) -> int:
+    """Return how long the cluster must run on first: a scenario may need time for its effect to show."""
     return max([DRAIN_US, *(SCENARIOS[name].aftermath_us for name, _ in course.scenarios)])

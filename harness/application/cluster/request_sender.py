@@ -1,4 +1,9 @@
-"""Sends the requests of HTTP feeds. Each is sent once, and one that succeeds is an input of the application."""
+"""Sends the requests of HTTP feeds. Each is sent once, and one that succeeds is an input of the application.
+
+The id of each request goes into the `course`, the harness's record of this run. A request with a status of 2xx is
+*accepted*, and must have its output. Any other is *unsure*: it may have taken effect, so it may have one output or
+none. The run cannot be VALID if no request succeeds, or if an instance still fails all of them at the end.
+"""
 
 import threading
 from collections import Counter

@@ -1,4 +1,12 @@
-"""The running services of a deployment: waits until they are ready, gives them input, and waits for their work."""
+"""Leads an application's services through one run: starts them, gives them input, and waits until they are done.
+
+`start` launches each service under a *supervisor*, which owns its processes. It waits until they are ready and read
+their input, and then starts the *feeds*, which write that input. `wait_for_end` returns when the services have exited,
+have caught up, have stalled, or are out of time.
+
+Every wait polls the application's progress, as a `Status`, and ends early on a stall or a failure. What goes wrong is
+noted in the `course`, the harness's record of this run, from which the verdict is made later.
+"""
 
 import contextlib
 from collections.abc import Callable, Sequence
@@ -34,7 +42,10 @@ def create_fed_topics(server: ClusterServer, course: Course) -> None:
 
 
 class RunningServices:
-    """The services of the course's deployment. Close it before they are stopped. watch: is told what they wait for."""
+    """The services of one run. Close it before they are stopped.
+
+    watch: is told what they wait for.
+    """
 
     def __init__(self, server: ClusterServer, course: Course, watch: ProgressListener) -> None:
         self._server, self._course, self._deployment, self._watch = server, course, course.deployment, watch
@@ -213,7 +224,8 @@ class RunningServices:
     def _wait(self, is_done: Callable[[Status], bool], limit_us: int, late: str = "", words: str = "") -> bool:
         """Return whether the condition has come to hold. Otherwise the services have ended or stalled, or are late.
 
-        late: the failure if the time is up. words: what it waits for, unless that is the recovery from a fault.
+        late: the failure if the time is up.
+        words: what it waits for, unless that is the recovery from a fault.
         """
         deadline_s = self._server.monotonic_s() + limit_us / 1_000_000
         while (left_s := deadline_s - self._server.monotonic_s()) > 0:

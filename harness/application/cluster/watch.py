@@ -1,4 +1,12 @@
-"""Watches the progress of an application while it runs, with the code that later gives the verdict."""
+"""Watches the progress of an application while it runs, with the code that later gives the verdict.
+
+The harness must know when to stop a service: when it has caught up, or when it has stalled for so long that the verdict
+will be INVALID. So each look feeds the new events and the current logs to the checkers' own reader, and asks their
+`Progress` where each consumer group stands (its *standing*).
+
+Having nothing left to read is not enough. The application must also have been quiet for a while, and for longer the
+less its offsets show. The `course` is the harness's record of this run.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -70,7 +78,7 @@ class Status(NamedTuple):
 
 
 class ProgressWatch:
-    """Create it after the setup has ended."""
+    """Answers how far the application is, as often as that is cheap. Create it after the setup has ended."""
 
     def __init__(self, server: ClusterServer, course: Course) -> None:
         self._server, self._course = server, course
@@ -174,25 +182,13 @@ class ProgressWatch:
         standings = [one for one in progress.standings if group in (None, one.group.name)]
         behind = [one for one in standings if one.left and one not in progress.unseen]
         ends_us = [end_us for one in reader.faults.values() if (end_us := end_of(one, reader)) < now_us + _ENDLESS_US]
-        healed_us, limit = max([next_fault_us or 0, *ends_us]), rough_duration(progress.limit_us)
-        words = (
-            "waiting for the faults to end"
-            if healed_us > now_us
-            else f"waiting for the copies in {progress.loops[0].topic} to end"
-            if progress.loops
-            else f"group {behind[0].group.name} has {count(behind[0].left, 'record')} left; it may pause for {limit}"
-            if behind
-            else f"waiting for group {group} to join or to commit"
-            if group is not None and not standings
-            else f"a producer has not succeeded since the faults; it may take {limit}"
-            if progress.is_writing
-            else "waiting for a group to get its partitions"
-            if any(not one.is_assigned for one in standings)
-            else "waiting for the application to read or write"
-            if not self._active_us or not has_all_logs
-            else ""
+        healed_us = max([next_fault_us or 0, *ends_us])
+        awaited = (
+            "waiting for the faults to end" if healed_us > now_us else _unfinished_work(progress, group, standings)
         )
-        self._done_us = None if words else self._done_us or now_us
+        if awaited is None and not (self._active_us and has_all_logs):
+            awaited = "waiting for the application to read or write"
+        self._done_us = (self._done_us or now_us) if awaited is None else None
         quiet_us = now_us - max(self._active_us, healed_us)
         has_offsets = bool(standings) and all(one.partitions and one not in progress.unseen for one in standings)
         wanted_us = _SETTLED_US if has_offsets else self._quiet_for_us(progress)
@@ -200,7 +196,7 @@ class ProgressWatch:
         if undecided := [one for one in standings if one.exempt]:
             is_lacking = any(map(progress.lacks_output, undecided))
             wanted_us = max(wanted_us, progress.limit_us if is_lacking else _QUIET_US)
-        if not words and self._owes_output(now_us):
+        if awaited is None and self._owes_output(now_us):
             wanted_us = max(wanted_us, progress.limit_us)
         if next_fault_us is not None:
             wanted_us = max(wanted_us, _PATIENCE_US)
@@ -216,8 +212,8 @@ class ProgressWatch:
         return Status(
             is_done,
             bool(progress.stalls),
-            words or quiet,
-            has_recovered=is_working or not words,
+            awaited or quiet,
+            has_recovered=is_working or awaited is None,
             is_back=self._back_from_us == healed_us,
             is_starting=progress.is_starting,
             is_drained=has_all_logs and not behind,
@@ -247,6 +243,26 @@ class ProgressWatch:
         )
         written = sum(self._reader.count_in(sinks) for _, sinks in topics)
         return progress.limit_us if is_hidden or written < len(self._course.input_ids or ()) else _QUIET_US
+
+
+def _unfinished_work(progress: Progress, group: str | None, standings: Sequence[Standing]) -> str | None:
+    """Say what the application has yet to do after the faults, or return None.
+
+    standings: those of `group`, or of all groups.
+    """
+    limit = rough_duration(progress.limit_us)
+    if progress.loops:
+        return f"waiting for the copies in {progress.loops[0].topic} to end"
+    for one in standings:
+        if one.left and one not in progress.unseen:
+            return f"group {one.group.name} has {count(one.left, 'record')} left; it may pause for {limit}"
+    if group is not None and not standings:
+        return f"waiting for group {group} to join or to commit"
+    if progress.is_writing:
+        return f"a producer has not succeeded since the faults; it may take {limit}"
+    if any(not one.is_assigned for one in standings):
+        return "waiting for a group to get its partitions"
+    return None
 
 
 def _is_back(progress: Progress, behind: Sequence[Standing], healed_us: int) -> bool:

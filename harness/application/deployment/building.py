@@ -1,4 +1,9 @@
-"""Builds the description of a deployment from arguments and a file. All functions raise InputError."""
+"""Builds the description of a deployment from arguments and a file. All functions raise InputError.
+
+A `Deployment` is all that the user has asked for: the cluster, the services with their commands, the input, and what is
+expected of them. The options of `fencepost exec`, the keys of `fencepost.toml` and the markers of pytest all end here,
+and their combination is checked here. What the user has typed overrides the file.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import fields, replace

@@ -1,4 +1,10 @@
-"""The user's commands that look at effects outside Kafka: `--verify`, `--output-ids` and `--input-ids`."""
+"""The user's commands that look at effects outside Kafka: `--verify`, `--output-ids` and `--input-ids`.
+
+`--verify` passes or fails by its exit code. The other two print one id on each line, which stand for one side of a
+pipeline, such as the rows of a table. A command that could not even run says nothing about the application. So that is
+a *gap*, a reason for UNKNOWN, and never a violation. The results go into the `course`, the harness's record of this
+run.
+"""
 
 import os
 import re

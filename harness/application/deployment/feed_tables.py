@@ -1,4 +1,11 @@
-"""Reads `[feed.NAME]` of `fencepost.toml`. All functions raise InputError."""
+"""Reads `[feed.NAME]` of `fencepost.toml`. All functions raise InputError.
+
+A *feed* is input that Fencepost gives to the application at a steady rate: records for the topic NAME or, with `url`,
+HTTP requests. Their parts are *templates*, texts with placeholders such as `${id}`. With `file` or `command`, the
+templates are filled from *samples*, the user's own records.
+
+`FEED_KEYS` has the function that checks and converts each key. `inside` puts the key's name before an error.
+"""
 
 import re
 from collections.abc import Collection, Mapping

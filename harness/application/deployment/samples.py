@@ -1,4 +1,9 @@
-"""The user's own records for a feed, from a file or from the output of a command."""
+"""The user's own records for a feed, from a file or from the output of a command.
+
+A *feed* is the input that Fencepost gives to an application, and a *sample* is one record that it takes as a model. The
+text may be JSON, CSV or plain lines. A sample is usually only a value; an object with a key and a value stands for a
+whole record. A feed that runs out of samples begins again, and `renewed` then gives each a new id.
+"""
 
 import base64
 import csv

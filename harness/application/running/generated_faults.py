@@ -255,7 +255,14 @@ class _Episodes:
         kind, when, faults = rng.weighted(self._of_protocol), {"at_point": trigger.to_data()}, list[Fault]()
         profile, follows_fault = self._profile, trigger.after is not None
         for data in protocol_faults(
-            rng, kind, profile.apis, profile.partitions, when, duration_us, follows_fault, profile.has_fetch_sessions
+            rng,
+            kind,
+            profile.apis,
+            profile.partitions,
+            when,
+            duration_us,
+            follows_fault,
+            has_fetch_sessions=profile.has_fetch_sessions,
         ):
             faults.append(replace(fault_from_data(data, "generated"), name=context.after(*faults).next_name))
         return faults

@@ -1,4 +1,10 @@
-"""One run of an application in either kind of time: its setup, its processes and its input."""
+"""Performs one run of an application, in real or in virtual time.
+
+The `Plan` has what all runs share, and makes the cluster for its kind of time. The `Run` has what is special to this
+one, such as its seed and its faults. The steps are: run the user's setup, prepare the input, schedule the faults, run
+the services until they are done, stop them, and check the history. A step that fails is noted in the cluster's
+`course`, and the verdict then reports it.
+"""
 
 from collections.abc import Sequence
 from contextlib import ExitStack, closing

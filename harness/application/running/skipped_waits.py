@@ -1,4 +1,9 @@
-"""Turns the plan of an application into one whose runs skip their waits."""
+"""`exec --skip-waits`: runs an application on a clock that jumps ahead whenever all its programs are waiting.
+
+A C library, preloaded into each program, gives it that clock. A `Plan` describes all runs of an application, and its
+`time` makes their clusters; here that is replaced by one whose clusters share the jumping clock. The clock cannot jump
+while a program waits for something real, such as a database. How long that took, and why, goes into the result.
+"""
 
 import time
 from dataclasses import dataclass, replace

@@ -1,4 +1,10 @@
-"""The grid of a sweep as lines of text."""
+"""Prints the grid of a sweep as lines of text.
+
+A *sweep* fails each kind of request of an application in each way, one short run for each *case*. The grid has a row
+for each kind of request, and a column for each way to fail it, with one mark for the result. Other cases, such as
+unusual input, have rows without columns. `State` lists the results with the worst first, and a mark that stands for
+several cases shows the worst.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 

@@ -1,4 +1,8 @@
-"""`LiveCluster` for tests. The commands use its base class, because they always report the verdict."""
+"""`LiveCluster` for tests: a cluster for real clients that fails the test if nobody has looked at its verdict.
+
+A test may inject faults and forget to call `assert_valid`. So this class registers itself with the running test, which
+checks it at its teardown. The commands use the base class, because they always report the verdict.
+"""
 
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
@@ -31,6 +35,7 @@ class LiveCluster(live_cluster.LiveCluster):
         return why
 
     def _why_failed(self) -> str | None:
+        """Return the message with which the test must fail, or None."""
         if not self.has_unchecked_faults:
             return next(iter(self.unknown_topics), None) if self.last_result is None else None
         try:

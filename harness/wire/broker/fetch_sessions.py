@@ -50,9 +50,10 @@ def wanted_by(request: Message, earlier: Mapping[Place, Message] | None = None) 
     wanted = dict(earlier or {})
     for topic in request.topics:
         wanted |= {_place(topic, one.partition): one for one in topic.partitions}
-    for topic in request.forgotten_topics_data if earlier is not None else ():
-        for number in topic.partitions:
-            wanted.pop(_place(topic, number), None)
+    if earlier is not None:
+        for topic in request.forgotten_topics_data:
+            for number in topic.partitions:
+                wanted.pop(_place(topic, number), None)
     return wanted
 
 

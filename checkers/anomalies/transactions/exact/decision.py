@@ -1,4 +1,14 @@
-"""Decides one problem at one level, and reduces a violation to few transactions."""
+"""Decides whether committed transactions have an order that an isolation level accepts.
+
+A `Problem` is the transactions with what they read and wrote. The order of the writes to a key is mostly unknown.
+`prune` adds the orders that the reads force to a graph of what must come first, and sorts that graph. If it cannot sort
+all of it, there is a cycle. Otherwise a SAT solver tries the orders that are still open. A `Proof` holds the cycles
+that rule out every order.
+
+A level has a *base* (prefix, snapshot or serial order) and a *variant*: alone, with the order of each session, or with
+real time too. `simpler_proofs` reduces a violation to few transactions and the weakest level, so that a person can
+follow it.
+"""
 
 from collections import Counter
 from collections.abc import Iterator

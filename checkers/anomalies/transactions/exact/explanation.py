@@ -1,4 +1,13 @@
-"""Puts a proof into words: the transactions, the orders of writes that they force, and the cycles that follow."""
+"""Puts into words the proof that some transactions have no order at an isolation level.
+
+A proof has cycles in a graph of "must come before". A node is a transaction, or its start or its commit if the level
+tells them apart; `node // width` is the transaction. An edge's reason is a read of a write, the order of a session,
+real time, or an order of two writes to one key. Such an order is given by the history, inferred from a path in the
+graph, or assumed in one of several cases.
+
+The text names the transactions, derives each inferred order from its path, and then walks along each cycle: "T1 came
+before T2, because T2 read x = 1, which T1 wrote."
+"""
 
 from typing import Any
 

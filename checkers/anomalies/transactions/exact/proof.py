@@ -1,4 +1,13 @@
-"""Why no order exists: cycles, and the paths from which pruning inferred the orders of writes on them."""
+"""Builds the proof that some transactions have no order at an isolation level, as short as it cheaply can.
+
+The search has left a graph of "must come before" with a cycle. Its nodes are *events*: a transaction, or its start and
+its commit; `event // width` is the transaction. A *junction* is a helper node that bundles many edges, and stands for
+no transaction. An edge goes from its `tail` to its `head`.
+
+An edge may rest on an order of two writes to one key. Its `step` says where that comes from: the history has GIVEN it,
+the solver has CHOSEN it, or it was inferred in that round of pruning. An inferred order needs a reason of its own,
+which is a path of edges from earlier rounds. The proof is the cycles with all such paths.
+"""
 
 from collections.abc import Iterator
 from functools import partial
@@ -93,6 +102,7 @@ def _inferred(path: list[Edge]) -> Iterator[WriteOrder]:
 
 
 def _inference(graph: Precedence, order: WriteOrder) -> Inference:
+    """Return the simplest path that forces an inferred order: to the second writer, or to a reader of its version."""
     cost, commit = partial(_cost, order.step), graph.commit(order.first)
     direct, path = graph.cheapest_path(graph.first_write(order.first), (graph.commit(order.second),), cost)
     readers = {
