@@ -44,7 +44,7 @@ def render() -> str:
         f'if there are fewer brokers. "never" is {NEVER}.',
         "Names that start with `fencepost.` are constants in Kafka's code, or behaviour that differs between versions. "
         "`fencepost.shortcuts=false` turns off the [shortcuts](../explanation/what-is-modelled.md#shortcuts). "
-        ""
+        "`fencepost.kafka.version` holds the [release](releases.md), which changes some of these defaults. "
         "`fencepost.log.directories` is the number of `log.dirs`, and `fencepost.metadata.log.directory` the index of "
         "the one with the metadata log (-1: a separate `metadata.log.dir`). "
         "Other names in a file are accepted and listed as not modelled. With [your own files]"

@@ -1,14 +1,16 @@
 """The page of the requests that real clients can send."""
 
 from docs.generate.markdown import names_in_code, page, table
-from fencepost.harness.wire.broker.api import RELEASES, Api
+from fencepost.harness.wire.broker.api import Api
 from fencepost.harness.wire.requests import APIS
 from fencepost.harness.wire.requests.missing_groups import FEATURES
+from fencepost.model.configuration.releases import TABLE, Release
 
-_REQUESTS = f"""\
+_REQUESTS = """\
 The requests of the [wire protocol](wire-protocol.md), and the [operations](history-format.md) that they record.
-ApiVersions offers the versions of Kafka {RELEASES["kraft"]} in KRaft mode, and of {RELEASES["zk"]} on ZooKeeper.
-It leaves out those that Kafka 4.0 removed, and those of AddPartitionsToTxn that only brokers send."""
+The brokers take the versions of their [release](releases.md). They leave out those that Kafka 4.0 removed or that
+came after 4.2, and those of AddPartitionsToTxn that only brokers send."""
+_COLUMNS = {"3.9": "3.9", "4.0": "4.0", "4.1": "4.1", "4.2": "4.2 to 4.4"}
 _ERRORS = """\
 A generated [`fail`](wire-protocol.md#faults) gives a request only these errors, and only where Kafka could.
 For example, `NOT_ENOUGH_REPLICAS` needs `acks=all`, and an unknown topic id gets `UNKNOWN_TOPIC_ID`."""
@@ -25,7 +27,7 @@ def render() -> str:
     return page(
         "Requests",
         _REQUESTS,
-        table(("Key", "Request", "KRaft", "ZooKeeper", "Records"), map(_row, apis)),
+        table(("Key", "Request", *_COLUMNS.values(), "Records"), map(_row, apis)),
         "## Generated errors",
         _ERRORS,
         table(("Request", "Without an effect", "After its effect"), errors),
@@ -36,9 +38,10 @@ def render() -> str:
 
 
 def _row(api: Api) -> tuple[str, ...]:
-    on_zookeeper = "" if api.needs_kraft else _versions(api, "zk")
-    return str(api.key), api.title, _versions(api, "kraft"), on_zookeeper, names_in_code(one.f for one in api.records)
+    versions = (_versions(api, TABLE[name]) for name in _COLUMNS)
+    title = f"{api.title} (not on ZooKeeper)" if api.needs_kraft else api.title
+    return str(api.key), title, *versions, names_in_code(one.f for one in api.records)
 
 
-def _versions(api: Api, mode: str) -> str:
-    return " to ".join(map(str, dict.fromkeys((api.versions[0], api.last_offered(mode)))))
+def _versions(api: Api, release: Release) -> str:
+    return " to ".join(map(str, dict.fromkeys((api.versions[0], api.versions_in(release)[-1]))))

@@ -5,11 +5,11 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
-from fencepost.model.configuration.cluster.precedence import ELR, ELR_BY_DEFAULT, UNCLEAN, Version
-from fencepost.model.configuration.known import RELEASE_OF_MODE, TRANSACTION_VERSION
+from fencepost.model.configuration.cluster.precedence import UNCLEAN, Version
+from fencepost.model.configuration.known import KAFKA_VERSION, RELEASE_OF_MODE
+from fencepost.model.configuration.releases import nearest_release
 
 RETENTION, DEFAULT_RETENTION_MINUTES = "offsets.retention.minutes", 7 * 1440
-_PREVOTE = "fencepost.raft.prevote"
 _FIRST_KRAFT: Version = (2, 8)
 #: The first release without ZooKeeper, and with pre-vote (KIP-996) and eligible leader replicas (KIP-966).
 _FOUR: Version = (4, 0)
@@ -54,11 +54,7 @@ def release_of(mode: str, option: str | None, in_files: str | None) -> Release:
 
 def with_release_defaults(spec: RunSpec, release: Release) -> RunSpec:
     """Return the spec with the release's defaults for the settings that the user left out."""
-    defaults = {}
-    if spec.mode == "kraft" and release.version >= ELR_BY_DEFAULT:
-        defaults[ELR] = "true"
-    if spec.mode == "kraft" and release.version < _FOUR:
-        defaults |= {_PREVOTE: "false", TRANSACTION_VERSION: "1"}
+    defaults = {KAFKA_VERSION: nearest_release(release.version, spec.properties).name}
     if release.version < (2, 0):
         defaults[RETENTION] = "1440"  # KIP-186
     if release.version < (0, 11):

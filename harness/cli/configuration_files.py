@@ -32,9 +32,11 @@ from fencepost.model.configuration.known import (
     known_names,
     old_consumer_fields,
     unknown_name,
+    version_of,
 )
 from fencepost.model.configuration.node import mode_of as mode_of_file
 from fencepost.model.configuration.properties_file import Property, PropertyError
+from fencepost.model.configuration.releases import listed_release, named_release, nearest_release
 from fencepost.model.configuration.shape import Shape
 
 Read = TypeVar("Read")
@@ -152,6 +154,23 @@ def mode_of(options: dict[str, Any], description: Description, schedule: GivenSc
         raise InputError(f"{nodes[0][0]}: {why}; leave --mode {asked} out, or use --mode {files}")
     mode = asked or files or ("zk" if options.get("zookeeper_properties") is not None else None)
     return mode or "kraft" if schedule is None else mode_for(schedule.data, mode, schedule.source)
+
+
+def simulated_release(chosen: str | None, configuration: Configuration, mode: str) -> tuple[str | None, list[str]]:
+    """Return the release of --kafka-version, or else the nearest to that of the files, with a remark if it is another.
+
+    Raises InputError if the model does not have the chosen one.
+    """
+    if chosen is not None:
+        return named_release(chosen, mode).name, []
+    in_files = configuration.description.release
+    if (version := version_of(in_files)) is None:
+        return None, []
+    release = nearest_release(version, configuration.cluster.given.modelled)
+    if mode not in release.modes:
+        return None, []
+    remark = f"your files have Kafka {in_files}; the simulated cluster behaves as the nearest release, {release.name}"
+    return release.name, [] if listed_release(in_files) else [remark]
 
 
 def shape_of(options: dict[str, Any], configuration: Configuration, clients: int) -> Shape:

@@ -70,6 +70,12 @@ MODE = Option("--mode", Choice(["kraft", "zk", "migration"]), "Where the metadat
 #: Real clients and real servers cannot follow a migration.
 STEADY_MODE = MODE.here(unset="the schedule's or your files', or kraft", type=Choice(["kraft", "zk"]))
 BROKERS = Option("--brokers", IntRange(1, 3), "Number of brokers.", "from your files, or 3")
+KAFKA_VERSION = Option(
+    "--kafka-version",
+    Text("VERSION"),
+    "The release of Kafka that the cluster behaves as: 3.9, 4.0, 4.1, 4.2, 4.3 or 4.4.",
+    "4.0 or 4.1; on ZooKeeper 3.9",
+)
 QUORUM = (
     Option("--controllers", IntRange(1, 3), "Number of KRaft controllers, 1 to 7.", "3"),
     Option("--zookeepers", IntRange(1, 3), "Number of ZooKeeper servers, 1 to 7.", "3"),
@@ -328,6 +334,7 @@ def typed_command() -> str:
 #: What `run`, `campaign` and `advise` have in common.
 SIMULATED_CLUSTER = (
     MODE.here("`migration` goes from the second to the first.", "the schedule's, or kraft"),
+    KAFKA_VERSION.here(unset="your files'; else 4.0 or 4.1, and on ZooKeeper 3.9"),
     *QUORUM,
     BROKERS.here(unset="3 to 6, chosen by the seed; 3 with a schedule or any option that describes the cluster"),
     CLIENTS,

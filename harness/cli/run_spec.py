@@ -10,6 +10,7 @@ from fencepost.harness.cli.configuration_files import (
     mode_of,
     read_configuration,
     shape_of,
+    simulated_release,
 )
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import CLUSTER_FILES, DEFAULT_CLIENTS, remark
@@ -109,6 +110,7 @@ def build_spec(
     each_topic: bool = False,
     lists_preconditions: bool = False,
     prints_notes: bool = True,
+    any_release: bool = False,
 ) -> RunOptions:
     """Build the spec from the options.
 
@@ -116,6 +118,7 @@ def build_spec(
     each_topic: the caller simulates each of `RunOptions.topics`; otherwise the spec gets the weakest topic's settings.
     lists_preconditions: the caller prints unmet preconditions; otherwise one that blocks the migration is an error.
     prints_notes: False if the caller shows `RunOptions.notes` itself.
+    any_release: the caller takes releases that the model does not have, and applies the release itself.
     Raises InputError for invalid or contradictory options.
     """
     schedule = None if options["schedule"] is None else given_schedule(options["schedule"])
@@ -124,10 +127,15 @@ def build_spec(
     configuration = read_configuration(
         options, description, "zk" if options["mode"] == "migration" else options["mode"]
     )
+    if any_release:
+        options["kafka_version"] = None
     spec, differences = _spec(seed, options, configuration, schedule), list[str]()
     if schedule is not None:
         spec, differences = _with_schedule(spec, schedule, options, has_seed)
-    spec = _with_transaction_version(spec, options.get("transaction_version"), description.release)
+    spec = _with_transaction_version(spec, options.get("transaction_version"))
+    if not any_release:
+        release, remarks = simulated_release(options["kafka_version"], configuration, spec.mode)
+        spec, differences = spec.with_release(release), [*differences, *remarks]
     answer = _run_options(spec, configuration, options)
     if spec.mode == "migration":
         answer = _with_preconditions(answer, configuration.cluster.preconditions, lists_preconditions)
@@ -167,13 +175,12 @@ def _spec(seed: int, options: dict[str, Any], configuration: Configuration, sche
     )
 
 
-def _with_transaction_version(spec: RunSpec, chosen: str | None, release: str | None) -> RunSpec:
-    """Return the spec with the protocol of --transaction-version, or else with that of a release before 4.0."""
-    if chosen is not None:
-        properties = {**spec.properties, TRANSACTION_VERSION: chosen}
-        return replace(spec, properties=properties, workload_kind=spec.workload_kind or "transactions")
-    is_old = spec.mode == "kraft" and (release or "").startswith(("2.", "3."))
-    return replace(spec, properties={TRANSACTION_VERSION: "1", **spec.properties}) if is_old else spec
+def _with_transaction_version(spec: RunSpec, chosen: str | None) -> RunSpec:
+    """Return the spec with the protocol of --transaction-version."""
+    if chosen is None:
+        return spec
+    properties = {**spec.properties, TRANSACTION_VERSION: chosen}
+    return replace(spec, properties=properties, workload_kind=spec.workload_kind or "transactions")
 
 
 def _run_options(spec: RunSpec, configuration: Configuration, options: dict[str, Any]) -> RunOptions:
@@ -243,10 +250,14 @@ def _with_schedule(
             spec, data, source, has_seed=has_seed, has_duration=has_duration, has_cluster=has_cluster
         )
         is_other = version not in (None, str(config_of(spec).kafka.transaction_version))
-        return spec, [*notes, *([another_run(source, "--transaction-version")] if is_other else [])]
+        notes += [another_run(source, "--transaction-version")] if is_other else []
+        if spec.with_release(options["kafka_version"]) != spec:
+            notes.append(another_run(source, "--kafka-version"))
+        return spec, notes
     if is_generated(schedule.faults) and not own_fields(data):
         generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not describes)
-        return with_generated_faults(_with_transaction_version(generating, version, None), schedule.faults, source)
+        generating = _with_transaction_version(generating, version).with_release(options["kafka_version"])
+        return with_generated_faults(generating, schedule.faults, source)
     if spec.workload_kind:
         schedule.refuse_own(("workload",), "--workload generates the operations, and the file has its own")
     if schedule.is_example and (has_seed or has_cluster or has_duration or spec.workload_kind):

@@ -5,9 +5,11 @@ are set only here. ZooKeeper's come from published measurements. Kafka's are ord
 in both modes where both do the same work.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from fencepost.model.configuration.effective import AS_CONFIGURED, effective_config
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
+from fencepost.model.configuration.releases import Release
 from fencepost.model.kernel.simulation import Physics
 
 PARTITIONS_PER_TOPIC = 10
@@ -23,9 +25,11 @@ class Assumption:
     source: str
 
 
-def kafka_config() -> KafkaConfig:
-    """Return Kafka's defaults with the assumed processing times."""
-    return KafkaConfig(
+def kafka_config(release: Release | None = None) -> KafkaConfig:
+    """Return Kafka's defaults, or those of a release, with the assumed processing times."""
+    defaults = effective_config(AS_CONFIGURED, {} if release is None else release.defaults, BROKERS).kafka
+    return replace(
+        defaults,
         default_replication_factor=REPLICATION_FACTOR,
         partition_metadata_work_us=5,
         replica_role_work_us=50,

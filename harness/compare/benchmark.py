@@ -16,6 +16,7 @@ from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.modelled import ClientConfig, OldConsumerConfig
+from fencepost.model.configuration.releases import Release
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
@@ -108,14 +109,14 @@ class Benchmark:
     reload_us: the time that the first controller needed from its election until it was ready; 0 with KRaft.
     """
 
-    def __init__(self, mode: str, partitions: int, seed: int) -> None:
+    def __init__(self, mode: str, partitions: int, seed: int, release: Release | None = None) -> None:
         self.mode = mode
         self.partitions = partitions
         self.reload_us = 0
         self._claimed_us = 0
         self.recorder = ListeningRecorder()
         self.recorder.listeners = {ev.ControllerClaimed: self._on_claimed, ev.ControllerReady: self._on_ready}
-        self.cluster = _make_cluster(mode, partitions, seed, self.recorder)
+        self.cluster = _make_cluster(mode, partitions, seed, release, self.recorder)
         self.probe = Probe(PROBE_ID, "probe", self.cluster.simulation, self.cluster.network)
 
     def start_and_settle(self) -> None:
@@ -173,8 +174,10 @@ class Benchmark:
         return next(broker_id for broker_id in reversed(self.cluster.brokers) if broker_id not in taken)
 
 
-def _make_cluster(mode: str, partitions: int, seed: int, recorder: ListeningRecorder) -> SimulatedCluster:
-    kafka, client, world = assumptions.kafka_config(), ClientConfig(), assumptions.world()
+def _make_cluster(
+    mode: str, partitions: int, seed: int, release: Release | None, recorder: ListeningRecorder
+) -> SimulatedCluster:
+    kafka, client, world = assumptions.kafka_config(release), ClientConfig(), assumptions.world()
     brokers = tuple(range(1, 1 + assumptions.BROKERS))
     topics = striped_topics(partitions, assumptions.PARTITIONS_PER_TOPIC, brokers, assumptions.REPLICATION_FACTOR)
     if mode == "zk":

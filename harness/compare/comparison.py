@@ -20,6 +20,8 @@ from fencepost.harness.compare.migration import standard_cluster, time_migration
 from fencepost.harness.runtime.forking import CAN_FORK, run_in_fork
 from fencepost.harness.runtime.pool import Pool, report
 from fencepost.histories.errors import FencepostError
+from fencepost.model.configuration.known import RELEASE_OF_MODE
+from fencepost.model.configuration.releases import Release
 
 #: The offset between repetitions. Five of them cover the 6 s between a ZooKeeper client's pings, and spread evenly over
 #: the 2 s between heartbeats and between ticks.
@@ -37,12 +39,19 @@ class ComparisonConfig:
     partitions: in ascending order.
     what: the names of the measurements.
     jobs: the number of processes.
+    release: that of the KRaft cluster; None for the model's own defaults.
     """
 
     partitions: tuple[int, ...]
     what: tuple[str, ...]
     seed: int
     jobs: int
+    release: Release | None = None
+
+    @property
+    def releases(self) -> dict[str, str]:
+        """The name of the release of each mode."""
+        return {"zk": RELEASE_OF_MODE["zk"], "kraft": self.release.name if self.release else RELEASE_OF_MODE["kraft"]}
 
 
 class WorkItem(NamedTuple):
@@ -52,6 +61,7 @@ class WorkItem(NamedTuple):
     partitions: int
     what: tuple[str, ...]
     seed: int
+    release: Release | None = None
 
 
 class Measured(NamedTuple):
@@ -130,7 +140,7 @@ def _items(config: ComparisonConfig) -> Iterator[WorkItem]:
         for mode in (MIGRATION, *MODES):
             what = tuple(each for each in config.what if mode in modes_of(each))
             if what:
-                yield WorkItem(mode, partitions, what, config.seed)
+                yield WorkItem(mode, partitions, what, config.seed, config.release if mode == "kraft" else None)
 
 
 def measure(item: WorkItem) -> list[Measured]:
@@ -175,6 +185,6 @@ def _measure_once(what: str, benchmark: Benchmark, repetition: int) -> Figures:
 
 
 def _idle_benchmark(item: WorkItem) -> Benchmark:
-    benchmark = Benchmark(item.mode, item.partitions, item.seed)
+    benchmark = Benchmark(item.mode, item.partitions, item.seed, item.release)
     benchmark.start_and_settle()
     return benchmark

@@ -82,6 +82,7 @@ def hunt(
     most_runs: int | None = None,
     shrinks: bool = True,
     workload_kind: str = "",
+    kafka_version: str | None = None,
     make_pool: MakePool = Pool,
 ) -> Iterator[Hunted]:
     """Search for each bug in turn, and yield its result. Ctrl-C ends all searches.
@@ -92,6 +93,7 @@ def hunt(
     mode: the mode for bugs that exist in every mode.
     most_runs: the maximum number of runs of each search.
     workload_kind: instead of the one that the bug needs.
+    kafka_version: the release that the cluster behaves as, apart from the bug.
     """
     for bug in bugs:
         spec = RunSpec(
@@ -101,7 +103,7 @@ def hunt(
             draws_cluster=True,
             draw_from=",".join((ALL, *bug.faults)),
             workload_kind=workload_kind or bug.workload,
-        )
+        ).with_release(kafka_version)
         searches: list[Campaign] = []
         config = CampaignConfig(spec, 0, most_runs or _MAX_SEEDS, jobs, store, until_failure=True, sought=bug.rules)
         config = replace(config, branches=branches, search_only=True, time_limit_s=budget_seconds)

@@ -26,7 +26,7 @@ from fencepost.harness.simulation.setting_ranges import (
 from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, uses_transactions, varies_clients
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, TRANSACTION_VERSION
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, RELEASE_OF_MODE, TRANSACTION_VERSION
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
@@ -85,7 +85,9 @@ _MEMBER_RANGES: Ranges = {"max.poll.interval.ms": (15_000, 40_000), "auto.commit
 
 
 def release_of(spec: RunSpec) -> str:
-    """Return the Kafka release that the run models: that of its mode, or 4.1 if its seed or a bug needs that."""
+    """Return the Kafka release that the run models: the named one, that of its mode, or 4.1 for its seed or a bug."""
+    if spec.release is not None:
+        return spec.release.name
     if _ELR_SETTING in kafka_config_with(spec.bugs, spec.mode, {}):
         return "4.1"
     if spec.draws_cluster and spec.mode == "kraft":
@@ -110,6 +112,8 @@ def with_generated_cluster(spec: RunSpec) -> RunSpec:
     if feature_of(spec.mode, spec.seed) == Feature.OFFSETS_IN_ZOOKEEPER and not _has_own_consumers(spec):
         spec = replace(spec, consumer_config=dict(_OFFSETS_IN_ZOOKEEPER))
     needed = kafka_config_with(spec.bugs, spec.mode, {})
+    if spec.release is not None:
+        needed = {_ELR_SETTING: "false"} | spec.release.with_defaults(needed)
     return _with_opt_in_faults(_with_settings(replace(spec, shape=shape), rng, needed), needed)
 
 
@@ -140,7 +144,7 @@ def _with_opt_in_faults(spec: RunSpec, needed: dict[str, str]) -> RunSpec:
 
 
 def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpec:
-    """Return the spec with random settings, except for those that its bugs need."""
+    """Return the spec with random settings, except for those that its bugs or its release decide."""
     one_in = rng.choice(_ONE_IN)
     servers = random_settings(rng, SERVER_RANGES[spec.mode], one_in, needed)
     waits = rng.choice(_WAITS)
@@ -170,8 +174,9 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
     if not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config):
         fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
-        consumers, coordinators = _with_group_settings(spec.seed, spec.mode, consumers, fixed)
-        servers |= coordinators
+        has_both = spec.mode == "kraft" and needed.get(GROUP_PROTOCOLS) != CLASSIC
+        consumers, coordinators = _with_group_settings(spec.seed, has_both, consumers, fixed)
+        servers |= {name: value for name, value in coordinators.items() if name not in needed}
     has_more_state = uses_transactions(spec) or not (consumers | spec.consumer_properties).keys().isdisjoint(
         (_PROTOCOL, _STRATEGY)
     )
@@ -206,7 +211,7 @@ def _transaction_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, st
 
 
 def _with_group_settings(
-    seed: int, mode: str, consumers: Mapping[str, str], fixed: Mapping[str, str]
+    seed: int, has_both_protocols: bool, consumers: Mapping[str, str], fixed: Mapping[str, str]
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Return the generated settings of the consumers, and more of those of the brokers.
 
@@ -216,7 +221,7 @@ def _with_group_settings(
     fixed: those of the user and of the bugs.
     """
     rng, varies = Stream(seed, "group settings"), varies_clients(seed)
-    may_be_new = varies and mode == "kraft" and fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES)
+    may_be_new = varies and has_both_protocols and fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES)
     is_new = rng.chance(_CONSUMER_PERCENT, 100) and may_be_new
     protocol = fixed.get(_PROTOCOL, CONSUMER if is_new else CLASSIC).lower()
     chosen, servers = {}, {}

@@ -44,8 +44,15 @@ from fencepost.model.configuration.effective import (
     EffectiveConfig,
     effective_config,
 )
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, RELEASE_OF_MODE, TRANSACTION_VERSION
+from fencepost.model.configuration.known import (
+    DYNAMIC_QUORUM,
+    GROUP_PROTOCOLS,
+    KAFKA_VERSION,
+    RELEASE_OF_MODE,
+    TRANSACTION_VERSION,
+)
 from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.releases import Release, named_release, release_in
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
 from fencepost.model.configuration.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
 from fencepost.model.kernel.randomness import Stream
@@ -168,6 +175,18 @@ class RunSpec:
     def name(self) -> str:
         """The run's name in the store."""
         return "-".join([self.mode, *self.bugs, str(self.seed)])
+
+    @property
+    def release(self) -> Release | None:
+        """The release of Kafka that its properties name. Raises InputError if the mode cannot run it."""
+        return release_in(self.properties, self.mode)
+
+    def with_release(self, version: str | None, option: str = "--kafka-version") -> "RunSpec":
+        """Return the spec with the release of a version such as "4.4.0"; unchanged for None. Raises InputError."""
+        if version is None:
+            return self
+        name = named_release(str(version), self.mode, option).name
+        return replace(self, properties={**self.properties, KAFKA_VERSION: name})
 
     @property
     def replay_command(self) -> str:
@@ -307,6 +326,8 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
             raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     servers = kafka_config_with(spec.bugs, spec.mode, spec.properties)
+    if (release := spec.release) is not None:
+        servers = release.with_defaults(servers)
     if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:
         raise InputError(
             f"{TRANSACTION_VERSION}={servers[TRANSACTION_VERSION]}: this needs Kafka 4.0, which has no "

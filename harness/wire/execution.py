@@ -62,7 +62,9 @@ class WireExecution(Execution):
         self.schemas = KnownSchemas(spec.schemas)
         run = with_required_quorum(spec.run)
         self._config = config_of(run)
-        versions = {key: frame.api.versions for key, frame in request_frames(run.mode).items()}
+        # Real brokers refuse versions themselves. A recording that names no release was made with all of them.
+        release = run.release if self.is_simulated else None
+        versions = {key: frame.api.versions_in(release) for key, frame in request_frames(run.mode).items()}
         self.context = SharedContext(spec, self._config, versions)
         self.inputs: list[Input] = []
         self._taken = 0

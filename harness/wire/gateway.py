@@ -207,15 +207,16 @@ class Gateway:
         if frame is None:
             title = request_title(header.api_key) or "a request that Kafka does not have"
             raise UnsupportedRequestError(f"{title} (API {header.api_key}) is not supported")
-        if header.version in frame.api.versions:
+        if header.version in self._context.versions[header.api_key]:
             request = reader.request(frame.api.name, header.version)
             self._fetch_sessions.complete(frame.api.title, request, session.broker_id)
             return frame(session, header, request, subjects_of(frame.api.title, request, self._context))
         if header.api_key == API_VERSIONS:
             return frame(session, header._replace(version=0), Message(is_unsupported=True))
-        raise UnsupportedRequestError(
-            f"version {header.version} of {frame.api.title} (API {header.api_key}) is not supported"
-        )
+        what = f"version {header.version} of {frame.api.title} (API {header.api_key})"
+        if header.version in frame.api.versions:
+            raise MalformedError(f"Kafka {self._context.release.name} does not have {what}; see --kafka-version")
+        raise UnsupportedRequestError(f"{what} is not supported")
 
     # --- to the clients -----------------------------------------------------------------------------------------------
 

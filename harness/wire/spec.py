@@ -16,6 +16,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.releases import FOR_REAL_CLIENTS, Release
 from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID, Shape
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.core.targets import is_topic
@@ -43,21 +44,21 @@ LIVE_PROPERTIES = {
 }
 _LIVE_ON_ZOOKEEPER = {"zookeeper.session.timeout.ms": "6000"}
 
-#: The broker properties that only real clients can notice, with Kafka's defaults.
-WIRE_PROPERTIES = {
-    "auto.create.topics.enable": "true",
-    "connections.max.idle.ms": "600000",
-    "connections.max.reauth.ms": "0",
-    "delete.topic.enable": "true",
-    "message.max.bytes": "1048588",
-    "fetch.max.bytes": "57671680",
-    "max.incremental.fetch.session.cache.slots": "1000",
-    "socket.request.max.bytes": "104857600",
-    "log.message.timestamp.type": "CreateTime",
-    "log.message.timestamp.before.max.ms": "9223372036854775807",
-    "log.message.timestamp.after.max.ms": "3600000",
-    "offset.metadata.max.bytes": "4096",
-}
+#: The broker properties that only real clients can notice.
+WIRE_PROPERTIES = (
+    "auto.create.topics.enable",
+    "connections.max.idle.ms",
+    "connections.max.reauth.ms",
+    "delete.topic.enable",
+    "message.max.bytes",
+    "fetch.max.bytes",
+    "max.incremental.fetch.session.cache.slots",
+    "socket.request.max.bytes",
+    "log.message.timestamp.type",
+    "log.message.timestamp.before.max.ms",
+    "log.message.timestamp.after.max.ms",
+    "offset.metadata.max.bytes",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,6 +109,11 @@ class WireSpec:
     #: The schemas of the records, as in `KnownSchemas`.
     schemas: Mapping[str, Schema | str] = field(default_factory=dict)
 
+    @property
+    def release(self) -> Release:
+        """The release that clients meet."""
+        return self.run.release or FOR_REAL_CLIENTS[self.run.mode]
+
     def to_data(self) -> dict[str, Any]:
         """Return the spec as JSON data."""
         return {
@@ -131,6 +137,7 @@ def wire_spec(
     faults: Iterable[dict[str, Any]] = (),
     mode: str = "kraft",
     first_broker_id: int = 1,
+    kafka_version: str | None = None,
 ) -> WireSpec:
     """Return the spec of a cluster with `LIVE_PROPERTIES` and the user's broker properties. Raises InputError."""
     given = dict(properties or {})
@@ -154,9 +161,9 @@ def wire_spec(
         workload=[],
         faults=[stored_form(fault, f"fault {index}") for index, fault in enumerate(faults)],
     )
-    spec = WireSpec(run, tuple(topics), own)
+    spec = WireSpec(run.with_release(kafka_version, "kafka_version"), tuple(topics), own)
     check_wire_spec(spec, "the cluster")
-    return spec
+    return replace(spec, run=spec.run.with_release(spec.release.name))
 
 
 def check_wire_spec(spec: WireSpec, where: str) -> None:

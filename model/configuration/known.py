@@ -29,6 +29,8 @@ RELEASE_OF_MODE = {"zk": "3.9", "kraft": "4.0", "migration": "3.9"}
 #: The origin of a value that the user did not set.
 KAFKA_DEFAULT_ORIGIN = "Kafka's defaults"
 
+#: The release that the cluster behaves as (see `releases`). Without it, a run has the model's own defaults.
+KAFKA_VERSION = "fencepost.kafka.version"
 #: Whether the quorum's voters can change (kraft.version 1, KIP-853). In Kafka, `kafka-storage format` decides this.
 DYNAMIC_QUORUM = "fencepost.quorum.dynamic"
 #: The protocol of transactions: 2 is KIP-890, and 0 and 1 are the older one. In Kafka, this is a feature level.

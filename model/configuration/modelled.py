@@ -69,6 +69,7 @@ def assignor_names(text: str) -> tuple[str, ...]:
 class KafkaConfig:
     """A broker's or controller's configuration (protocol defaults of 3.9 and 4.0)."""
 
+    kafka_version: str = _text("fencepost.kafka.version", "")
     takes_shortcuts: bool = _flag("fencepost.shortcuts", True)
     # The Raft quorum
     controller_quorum_election_timeout_us: int = _ms("controller.quorum.election.timeout.ms", 1000, 100, low=1)

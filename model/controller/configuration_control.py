@@ -10,6 +10,7 @@ from typing import Any
 
 from fencepost.model.configuration.known import known_names
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.model.configuration.values import whole_number
 from fencepost.model.controller.result import Result, refused
 from fencepost.model.metadata.image import MetadataImage
@@ -19,7 +20,6 @@ from fencepost.model.protocol.controller import AdminResponse
 
 MIN_INSYNC_REPLICAS = "min.insync.replicas"
 UNCLEAN_LEADER_ELECTION_ENABLE = "unclean.leader.election.enable"
-ELR_FEATURE = "eligible.leader.replicas.version"
 
 _LEGAL_TOPIC_NAME = re.compile(r"[a-zA-Z0-9._-]{1,249}")
 

@@ -21,8 +21,9 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.model.controller.cluster_control import ClusterControl
-from fencepost.model.controller.configuration_control import ELR_FEATURE, ConfigurationControl
+from fencepost.model.controller.configuration_control import ConfigurationControl
 from fencepost.model.controller.event_queue import EventQueue
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks

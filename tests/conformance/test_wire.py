@@ -4,10 +4,8 @@ FENCEPOST_STORE_RESPONSES=1 stores them again, after an exchange has changed.
 """
 
 import os
-import re
 import socket
 import time
-import zipfile
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
@@ -19,10 +17,6 @@ from real_side.node import free_ports, node
 from sequences.settings import jars_or_skip
 from wire_exchanges import EXCHANGES, PROPERTIES, STORED, VERSION, logins, stored_lines
 from wire_exchanges.peer import Peer
-
-from fencepost.harness.wire.broker.api import RELEASES, request_frames
-from fencepost.harness.wire.requests import APIS
-from fencepost.harness.wire.requests.missing_groups import FEATURES
 
 pytestmark = pytest.mark.conformance
 
@@ -102,17 +96,3 @@ def test_the_stored_logins_are_those_of_kafka() -> None:
         **{f"{listener}.scram-sha-{bits}.sasl.jaas.config": scram for bits in (256, 512)},
     }
     compare(logins.EXCHANGES, logins.STORED, "SASL_PLAINTEXT", settings)
-
-
-@pytest.mark.parametrize(("mode", "version"), [("kraft", "4.1.0"), ("zk", "3.9.1")])
-def test_the_offered_versions_are_those_of_one_release(mode: str, version: str) -> None:
-    assert version.startswith(RELEASES[mode])
-    apis = [frame.api for frame in request_frames(mode).values() if frame.api.title != "AddPartitionsToTxn"]
-    apis = [api for api in apis if api.key not in FEATURES]
-    with zipfile.ZipFile(jars_or_skip(version) / f"kafka-clients-{version}.jar") as jar:
-        for api in apis:
-            text = jar.read(f"common/message/{api.title}Request.json").decode()
-            last = int(re.findall(r'"validVersions":\s*"(?:\d+-)?(\d+)"', text)[0])
-            is_unstable = bool(re.search(r'"latestVersionUnstable":\s*true', text))
-            assert api.last_offered(mode) == last - is_unstable, api.title
-    assert len(apis) > len(APIS) / 2

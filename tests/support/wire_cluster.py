@@ -1,6 +1,7 @@
 """A cluster for real clients without sockets: a test sends bytes and advances virtual time."""
 
 import itertools
+from dataclasses import replace
 from typing import Any
 
 from wire_messages import request_frame, response_data
@@ -11,9 +12,16 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.spec import Topic, WireSpec, wire_spec
 from fencepost.histories.header import Header
+from fencepost.model.configuration.known import KAFKA_VERSION
 
 NOW_MS = 1_700_000_000_000
 _STEP_US = 2_000
+
+
+def without_release(spec: WireSpec) -> WireSpec:
+    """Return the spec as in a recording that names no release. Its brokers take all versions of requests."""
+    properties = {name: value for name, value in spec.run.properties.items() if name != KAFKA_VERSION}
+    return replace(spec, run=replace(spec.run, properties=properties))
 
 
 class WireCluster:

@@ -2,19 +2,26 @@
 
 from dataclasses import replace
 
-from wire_cluster import WireCluster
-from wire_exchanges import PROPERTIES, logins
+from wire_cluster import WireCluster, without_release
+from wire_exchanges import PROPERTIES, VERSION, logins
 from wire_exchanges.peer import Peer
 
 from fencepost.harness.wire.spec import wire_spec
 
 
 class SimulatedPeer(Peer):
-    """sent: all bytes so far, by request."""
+    """Without a version it is the newest release; on ZooKeeper none, so that it takes the same requests.
 
-    def __init__(self, name: str, mode: str = "kraft", has_sasl: bool = False) -> None:
+    sent: all bytes so far, by request.
+    """
+
+    def __init__(self, name: str, mode: str = "kraft", has_sasl: bool = False, version: str | None = None) -> None:
+        version = version or (VERSION if mode == "kraft" else None)
         super().__init__(name)
-        spec = wire_spec(1, brokers=1, properties=PROPERTIES | (logins.PROPERTIES if has_sasl else {}), mode=mode)
+        properties = PROPERTIES | (logins.PROPERTIES if has_sasl else {})
+        spec = wire_spec(1, brokers=1, properties=properties, mode=mode, kafka_version=version)
+        if version is None:
+            spec = without_release(spec)
         self.cluster = WireCluster(replace(spec, users=logins.USERS if has_sasl else {}))
         self.sent: list[bytes] = []
         self._connection = self.cluster.connect(1)

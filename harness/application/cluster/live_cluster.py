@@ -75,6 +75,7 @@ class LiveCluster:
     directory: the value of FENCEPOST_RUN_DIR for the commands.
     dependencies: a mapping from names to `HOST:PORT` or URLs. Faults hit the calls that go to `address_of` them.
     schema_registry: the URL of a real one, in place of the built-in one.
+    kafka_version: the release that the cluster behaves as, such as "4.4". By default 4.1, and on ZooKeeper 3.9.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
 
@@ -116,6 +117,7 @@ class LiveCluster:
         client_certs: bool = False,
         dependencies: Mapping[str, str] | None = None,
         schema_registry: str | None = None,
+        kafka_version: str | None = None,
     ) -> None:
         self._set_up(describe(locals()), seed, baseline, directory)
 

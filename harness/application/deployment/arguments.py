@@ -139,6 +139,7 @@ def wire_spec_of(deployment: Deployment, seed: int) -> WireSpec:
         brokers=cluster.brokers,
         instances=len(deployment.instances),
         mode=cluster.mode,
+        kafka_version=cluster.kafka_version,
         properties=dict(cluster.properties),
         topics=cluster.topics,
         first_broker_id=cluster.first_broker_id,

@@ -77,7 +77,7 @@ KEYS: dict[str, Key] = {
     "topic-config": Key(values.pairs, "topic_config"),
     "store": Key(values.word, "store", is_path=True),
     "key": Key(_id_places, "key"),
-    **_described(values.word, "schema-registry", "expect", "mode", "host", "advertised-host"),
+    **_described(values.word, "schema-registry", "expect", "mode", "kafka-version", "host", "advertised-host"),
     **_described(values.shell_line, "setup", "verify", "input-ids", "output-ids"),
     **_described(values.time, "recover-within", "duration", "timeout", "grace-period"),
     **_described(values.number, "instances", "restarts", "seed", "port"),
@@ -88,7 +88,7 @@ KEYS: dict[str, Key] = {
     **dict.fromkeys(("schedule", "case", "never", "accept"), Key(values.words)),
     **dict.fromkeys(("sweep", "real-kafka"), Key(values.flag)),
     "faults": Key(lambda value: ",".join(values.words(value))),
-    **dict.fromkeys(("dask", "keep", "time-limit", "budget", "kafka-version"), Key(values.word)),
+    **dict.fromkeys(("dask", "keep", "time-limit", "budget"), Key(values.word)),
     **dict.fromkeys(("runs", "first", "jobs"), Key(values.number)),
     **dict.fromkeys(
         ("virtual-time", "skip-waits", "until-failure", "resume", "shrink", "verbose", "json"), Key(values.flag)

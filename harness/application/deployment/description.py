@@ -43,6 +43,7 @@ class ClusterOptions:
 
     topics: tuple[Topic, ...] = ()
     mode: str = "kraft"
+    kafka_version: str | None = None
     brokers: int = 3
     controllers: int = 3
     zookeepers: int = 3

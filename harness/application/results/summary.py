@@ -101,10 +101,19 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
     screen.listed("checked", [totals], Rank.DETAIL if has_failed else Rank.ALWAYS)
     subjects = ["; ".join(about["checked"])] if about["checked"] else []
     screen.listed("checked", subjects, Rank.DETAIL if has_failed else Rank.NOTE)
-    screen.listed("real", [f"Kafka {about['real_kafka']}"] if about.get("real_kafka") else [], Rank.FAULTS)
+    add_release(screen, [about])
     restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
     screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], Rank.FAULTS)
     add_durations(screen, [about])
+
+
+def add_release(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
+    """Add the release of Kafka that the runs had. Results of earlier versions name only that of real brokers."""
+    for run in runs[:1]:
+        if run.get("real_kafka"):
+            screen.listed("real", [f"Kafka {run['real_kafka']}"], Rank.FAULTS)
+        elif run.get("kafka_version"):
+            screen.listed("cluster", [f"Kafka {run['kafka_version']}, simulated"], Rank.FAULTS)
 
 
 def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:

@@ -241,6 +241,7 @@ def check_application(
         "requests_used": sorted(course.used_apis),
         "faults_from_us": course.faults_from_us,
         "real_kafka": None if execution.is_simulated else execution.header.release,
+        "kafka_version": execution.wire_spec.release.name if execution.is_simulated else execution.header.release,
         "virtual_time": course.is_virtual,
         "skip_waits": course.durations and course.durations._asdict(),
         "unsupported": course.unsupported,

@@ -163,7 +163,8 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
 def outcome_of(run: Run, result: ApplicationResult) -> SeedOutcome:
     """Return what a worker reports of a run."""
     data, about = result.data, result.data["application"]
-    extra = {name: about[name] for name in ("checked", "not_checked", "faults", "refusals", "skip_waits", *TOTALS)}
+    kept = ("checked", "not_checked", "faults", "refusals", "skip_waits", "real_kafka", "kafka_version", *TOTALS)
+    extra = {name: about[name] for name in kept}
     return SeedOutcome(
         run.seed,
         result.run.verdict,

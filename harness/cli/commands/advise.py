@@ -72,7 +72,7 @@ _LISTS = f"{_listing('Rows', ROWS)}\n\n{_listing('Facts', FactName)}"
 @Option("--format form", Choice(["text", "markdown", "json"]), "Markdown is for a ticket.", default="text")
 @Option("--verbose", FLAG, "Print all rows and groups of topics, the costs of changes, assumptions, stalls and flaws.")
 @shared.BOOTSTRAP_SERVER.here("Its brokers, racks, quorum, settings and topics are read; nothing is changed.")
-@declared(shared.COMMAND_CONFIG, *shared.SIMULATED_CLUSTER)
+@declared(shared.COMMAND_CONFIG, *(one for one in shared.SIMULATED_CLUSTER if one.name != "kafka_version"))
 @declared(shared.JOBS, shared.DASK, shared.STORE, shared.JUNIT, shared.JSON)
 def advise(migration: bool, partitions: int | None, topics: int | None, jobs: int, **options: Any) -> int:
     """Find out which failures lose data or stop your cluster, and which changes help.
@@ -126,7 +126,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.model.configuration.effective import SHORTENED_BY
 
     plan, is_short = _plan(options, jobs, form), form == "text" and not options["verbose"]
-    asked = build_spec(options["first"], options, each_topic=True, prints_notes=not is_short)
+    asked = build_spec(options["first"], options, each_topic=True, prints_notes=not is_short, any_release=True)
     given = asked.configuration
     assert given is not None
     release = releases.release_of(asked.spec.mode, options["kafka_version"], asked.release)

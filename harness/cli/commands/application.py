@@ -62,6 +62,10 @@ CLUSTER = (
     Option("--instances", IntRange(1, 2), "Number of application instances. Some scenarios get 2.", default=1),
     shared.SEED.here("It chooses which occurrence a scenario hits; 1 takes the first.", default=1),
     shared.STEADY_MODE,
+    shared.KAFKA_VERSION.here(
+        "With --real-kafka: any from 2.4 on, from Maven Central.",
+        "your files', or 4.1; with --real-kafka 4.4.0; on ZooKeeper 3.9",
+    ),
     *shared.QUORUM,
     shared.BROKERS,
     Option("--first-broker-id", IntRange(0, 0), "The id of the first broker. The others follow it.", default=1),
@@ -100,7 +104,6 @@ CAMPAIGN = (
 campaign_options = declared(*CAMPAIGN)
 REAL_KAFKA = (
     Option("--real-kafka", FLAG, "Use real brokers, which each run starts on this machine. They need Linux and Java."),
-    Option("--kafka-version", Text("VERSION"), "Their release, from Maven Central.", "4.4.0; on ZooKeeper 3.9.1"),
     Option("--kafka-home", PATH, "Their unpacked distribution or built source tree.", "KAFKA_HOME"),
 )
 #: The options that `describe` takes as they are.
@@ -282,9 +285,9 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
 
         plan = on_real_kafka(plan, options)
     else:
-        refuse(["kafka_version", "kafka_home"], "use it with --real-kafka")
-        if options["kafka_version"] or options["kafka_home"]:
-            remark("the file's release of Kafka needs --real-kafka; this run is simulated")
+        refuse(["kafka_home"], "use it with --real-kafka")
+        if options["kafka_home"]:
+            remark("the file's kafka-home needs --real-kafka; this run is simulated")
         plan = on_its_clock(plan, options, sys.argv[1:])
     if not plan.is_exact:
         refuse(["dask"], "use it with --virtual-time")
@@ -400,7 +403,14 @@ def _read_arguments(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, 
     """Return the schedules that the options name, and the arguments of `describe`. Raises InputError."""
     from fencepost.harness.application.deployment.arguments import used_settings
     from fencepost.harness.application.results.client_bugs import read_bug_ids
-    from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, named, read_configuration, shape_of
+    from fencepost.harness.cli.configuration_files import (
+        describe_cluster,
+        mode_of,
+        named,
+        read_configuration,
+        shape_of,
+        simulated_release,
+    )
     from fencepost.harness.runs.store import check_store
 
     if options["topic_config"] and not options["topics"]:
@@ -418,11 +428,16 @@ def _read_arguments(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, 
     if description.nodes:
         properties, remarks = used_settings(given.cluster.given, given.source)
         remark(*remarks)
+    release = None
+    if not options.get("real_kafka"):
+        release, remarks = simulated_release(options["kafka_version"], given, mode)
+        remark(*remarks)
     return schedules, {
         **{name: options[name] for name in _AS_GIVEN if name in options},
         **{name: options[name] / 1_000_000 for name in _TIMES if options.get(name) is not None},
         **{name: getattr(shape, name) for name in ("brokers", "controllers", "zookeepers", "combined")},
         "mode": mode,
+        "kafka_version": release,
         "accept": read_bug_ids(options.get("accept", ())),
         "strict": options["no_excuses"],
         "properties": properties | {item.name: item.value for item in named(options, "broker_property")},

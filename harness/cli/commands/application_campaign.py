@@ -172,6 +172,7 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
     screen.listed("runs", [runs], Rank.RUN)
+    summary.add_release(screen, [reference.data["application"]])
     add_durations(screen, (outcome.extra for outcome in campaign.all_outcomes()))
     if late := sum(bool(outcome.extra.get("repeated_for_load")) for outcome in campaign.all_outcomes()):
         screen.caveats("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])

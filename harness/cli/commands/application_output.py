@@ -182,6 +182,7 @@ def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Col
     output.add_tolerated(screen, "valid", (loss for run in runs for loss in run["excused"]))
     summary.add_not_checked(screen, about)
     screen.listed("checked", [summary.totals_words(about)])
+    summary.add_release(screen, about)
     add_durations(screen, about)
 
 

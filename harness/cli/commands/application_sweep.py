@@ -118,6 +118,7 @@ def _print(grid: Grid, conclusion: Conclusion, page: Path | None, verbose: bool)
         output.add_tolerated(screen, verdict, (loss for outcome in grid.outcomes for loss in outcome.excused))
         resumed = f"; {count(grid.resumed, 'case')} resumed" if grid.resumed else ""
         screen.listed("checked", [f"{summary.totals_words(about)}, in {clock(grid.elapsed_s)}{resumed}"], Rank.RUN)
+        summary.add_release(screen, about)
         add_durations(screen, about)
     screen.listed("cases", [f"{one.case.name}: {one.state.words}" for one in grid.cells], Rank.VERBOSE)
     if page is not None:

@@ -8,6 +8,7 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -88,9 +89,12 @@ def _known(bug_id: str) -> "KnownBug":
     return known[bug_id.upper()]
 
 
-@bugs.command(short_help="Measure how many runs it takes to find each bug.")
+@bugs.command(
+    cls=GroupedCommand, first=("mode", "budget", "runs"), short_help="Measure how many runs it takes to find each bug."
+)
 @click.argument("ids", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="[ID]...", nargs=-1)
 @shared.MODE.here("Only the bugs of this mode, and those of every mode, are searched for.", "each bug's, or kraft")
+@shared.KAFKA_VERSION.here("Bugs of modes or features that it lacks are left out.", "4.0 or 4.1; on ZooKeeper 3.9")
 @Option("--budget", TIME, "Wall-clock limit for each bug and first seed, including shrinking.", default="5m")
 @Option("--runs", IntRange(1, 300), "Give up a search after this many runs.", "no limit")
 @shared.FIRST.here("Repeat the option to search several times and report the median.", multiple=True, default=[0])
@@ -110,6 +114,8 @@ def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: 
     hunted = [bug for bug in hunted if mode is None or bug.mode in ("any", mode)]
     if not hunted:
         raise InputError(f"--mode {mode}: none of these bugs is of that mode")
+    if options["kafka_version"] is not None:
+        hunted = _of_release(hunted, options["kafka_version"], mode or "kraft")
     branches = shared.branches_asked(options, 0)
     check_store(store)
     done: list[hunts.Hunted] = []
@@ -127,6 +133,7 @@ def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: 
             most_runs=options["runs"],
             shrinks=options["shrinks"],
             workload_kind=options["workload_kind"] or "",
+            kafka_version=options["kafka_version"],
             make_pool=make_pool,
         ):
             done.append(one)
@@ -134,3 +141,18 @@ def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: 
     bug_output.print_hunted(done, len(hunted), interrupted, options["as_json"])
     output.warn_unstored(line for one in done for line in one.unstored)
     return EXIT_UNKNOWN if interrupted or any(one.rule is None for one in done) else EXIT_VALID
+
+
+def _of_release(hunted: "list[KnownBug]", version: str, mode: str) -> "list[KnownBug]":
+    """Return the bugs whose mode and features a release has, and name the others. Raises InputError if none is left."""
+    from fencepost.model.configuration.releases import named_release
+
+    release = named_release(version, mode)
+    fitting = [
+        bug for bug in hunted if bug.mode in ("any", *release.modes) and release.lacked(dict(bug.kafka_config)) is None
+    ]
+    if not fitting:
+        raise InputError(f"--kafka-version {version}: that release lacks the mode or a feature of each of these bugs")
+    if left_out := [bug.bug_id for bug in hunted if bug not in fitting]:
+        shared.remark(f"Kafka {release.name} lacks the mode or a feature of {', '.join(left_out)}; they are left out")
+    return fitting

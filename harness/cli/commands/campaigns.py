@@ -119,7 +119,7 @@ def run_with_progress(
 
 
 @click.command(short_help="Run new seeds, and log the results so that you can resume.")
-@declared(shared.MODE.here(default="kraft"), shared.WORKLOAD, shared.SEEDS.here(default=2000))
+@declared(shared.MODE.here(default="kraft"), shared.KAFKA_VERSION, shared.WORKLOAD, shared.SEEDS.here(default=2000))
 @declared(shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @Option("--log --ledger ledger", PATH, "It records the seeds, and the next soak continues.", default="store/soak.jsonl")
 def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: Path, **options: Any) -> int:
@@ -136,7 +136,9 @@ def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: P
     if known.torn is not None:
         remark(f"{known.torn}: this line is incomplete and is ignored; its seeds are run again")
     spec = RunSpec(0, mode, duration_us=duration, draws_cluster=True, workload_kind=options["workload_kind"] or "")
-    config = CampaignConfig(spec, soaks.next_seed(known, mode), seeds, jobs, store)
+    config = CampaignConfig(
+        spec.with_release(options["kafka_version"]), soaks.next_seed(known, mode), seeds, jobs, store
+    )
     with pools(options["dask"], jobs) as make_pool, Progress() as watch:
         show = campaign_output.progress_callback(watch, f"soak {mode}", config)
         done, unlogged = soaks.soak(ledger, config, show, make_pool)

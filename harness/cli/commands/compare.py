@@ -45,6 +45,7 @@ def _what(context: click.Context, parameter: click.Parameter, value: str) -> tup
 @click.command(short_help="Compare the failover times of ZooKeeper and KRaft.")
 @Option("--partitions", Text("N,..."), "The cluster sizes.", default="10,100,1000,10000", callback=_partitions)
 @Option("--what", _NAMES, "The measurements to make.", default=",".join(WHAT), callback=_what)
+@shared.KAFKA_VERSION.here("It is that of KRaft. ZooKeeper has 3.9.", "4.0")
 @declared(shared.SEED.here(default=0), shared.JOBS, shared.JSON)
 @Option("--plot", PATH, "Plot the results to a .png or .svg file.")
 def compare(partitions: tuple[int, ...], what: tuple[str, ...], plot: Path | None, **options: Any) -> int:
@@ -54,10 +55,12 @@ def compare(partitions: tuple[int, ...], what: tuple[str, ...], plot: Path | Non
     from fencepost.harness.compare import plot as plots
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
+    from fencepost.model.configuration.releases import named_release
 
     if plot is not None:
         plots.check_plot(plot)
-    config = comparisons.ComparisonConfig(partitions, what, options["seed"], options["jobs"])
+    release = None if options["kafka_version"] is None else named_release(options["kafka_version"], "kraft")
+    config = comparisons.ComparisonConfig(partitions, what, options["seed"], options["jobs"], release)
     with Progress() as watch:
         done = comparisons.compare(config, compare_output.progress_callback(watch, config))
     unstored = []

@@ -33,6 +33,7 @@ def print_comparison(comparison: Comparison, plot: Path | None) -> None:
     for what in comparison.config.what:
         _print_measurement(page, comparison, what)
     page.line("assumed", style="bold")
+    page.line("  Kafka {zk} on ZooKeeper, and {kraft} with KRaft".format(**comparison.config.releases))
     for assumption in assumptions.listed():
         page.line(f"  {assumption.name}: {assumption.value} ({assumption.source})", hang=4)
     if plot is not None:
@@ -97,6 +98,7 @@ def comparison_data(comparison: Comparison) -> dict[str, Any]:
     config = comparison.config
     return {
         "seed": config.seed,
+        "releases": config.releases,
         "partitions": list(config.partitions),
         "what": list(config.what),
         "assumed": [asdict(assumption) for assumption in assumptions.listed()],

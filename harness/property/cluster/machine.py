@@ -80,9 +80,9 @@ _FAULTS = _by_machine(
 class ClusterMachine(RuleBasedStateMachine):
     """Subclass it, add rules and invariants (see `hypothesis.stateful`), and let pytest collect its `TestCase`.
 
-    mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile, workload: as for the
-        `fencepost` marker. They override the module's marker; that of a test or a class overrides them. duration: the
-        shortest fault period. By default it ends with the last step.
+    mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile, workload, kafka_version:
+        as for the `fencepost` marker. They override the module's marker; that of a test or a class overrides them.
+    duration: the shortest fault period. By default it ends with the last step.
     seed: the seed of all choices that Hypothesis does not make; `--fencepost-seed` overrides it.
     topics: the topics, each with two partitions.
     kinds: the kinds of fault to generate; None for all.
@@ -99,6 +99,7 @@ class ClusterMachine(RuleBasedStateMachine):
     properties: Mapping[str, Any] = {}
     topic_config: Mapping[str, Any] = {}
     profile: str = "campaign"
+    kafka_version: str | None = None
     seed: int = 0
     topics: tuple[str, ...] = TOPICS
     kinds: tuple[str, ...] | None = None

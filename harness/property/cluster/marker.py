@@ -31,6 +31,7 @@ OPTIONS: Mapping[str, Any] = {
     "topic_config": {},
     "profile": "campaign",
     "workload": "plain",
+    "kafka_version": None,
 }
 
 
@@ -117,6 +118,7 @@ def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
     )
     check_shape(shape, where)
     with _located(where):
+        spec = spec.with_release(given["kafka_version"], "kafka_version")
         config_of(spec)  # `check_spec` would raise its errors without `where`
         composer_with(bugs, mode)
     check_spec(spec, where)

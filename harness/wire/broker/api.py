@@ -14,6 +14,7 @@ from fencepost.harness.wire.codec.schemas import schema_name
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.client.classification import ADMINISTRATION
+from fencepost.model.configuration.releases import Release
 from fencepost.model.protocol import errors as protocol_errors
 
 T = TypeVar("T")
@@ -21,8 +22,6 @@ Handler = TypeVar("Handler", bound=Callable[[Any], None])
 #: The key and the value of an operation.
 Described = tuple[str, dict[str, Any]]
 
-#: mode -> the release of Kafka whose versions of the requests are offered
-RELEASES = {"kraft": "4.1", "zk": "3.9"}
 #: The APIs whose messages have other names in the model.
 _MODEL_NAMES = {"Heartbeat": "GroupHeartbeat", "OffsetForLeaderEpoch": "OffsetsForLeaderEpoch"}
 
@@ -75,7 +74,7 @@ Recorded = Sent | Received | Change
 class Asked(NamedTuple):
     """A request that a fault is about to give an error.
 
-    mode: that of the cluster, which stands for a release (`RELEASES`).
+    mode: that of the cluster.
     is_applied: the request takes effect first.
     """
 
@@ -131,12 +130,12 @@ class Api:
     records: Sequence[Recorded]
     needs_kraft: bool
     errors: Errors
-    offered_up_to: Mapping[str, int]
     handle: Callable[[Any], None]
 
-    def last_offered(self, mode: str) -> int:
-        """Return the last version that ApiVersions names."""
-        return self.offered_up_to.get(mode, self.versions[-1])
+    def versions_in(self, release: Release | None) -> range:
+        """Return those of its versions that a release has; all for None."""
+        last = self.versions[-1]
+        return range(self.versions[0], (last if release is None else release.last_versions.get(self.title, last)) + 1)
 
 
 #: All declared requests by their keys. Importing the package `requests` fills it.
@@ -201,7 +200,6 @@ def api(
     records: Sequence[Recorded],
     needs_kraft: bool = False,
     errors: Errors = _NO_ERRORS,
-    offered_up_to: Mapping[str, int] | None = None,
 ) -> Callable[[Handler], Handler]:
     """Declare the decorated function as the handler of a request. Raises ValueError if Kafka has no such request.
 
@@ -209,7 +207,6 @@ def api(
     records: what the request adds to the history.
     needs_kraft: Kafka on ZooKeeper does not have the request.
     errors: those that generated faults may give it.
-    offered_up_to: mode -> the last version of its release (`RELEASES`), if that is lower. Later ones are still served.
     """
     served = range(versions[0], versions[1] + 1)
     name = schema_name(key, title, served)
@@ -225,7 +222,6 @@ def api(
             records=records,
             needs_kraft=needs_kraft,
             errors=errors,
-            offered_up_to=offered_up_to or {},
             handle=handle,
         )
         stem = _MODEL_NAMES.get(title, title)

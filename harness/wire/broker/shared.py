@@ -13,7 +13,7 @@ from fencepost.harness.wire.security.vault import FROM_PASSWORD, Stored, Vault
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, WireSpec
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.configuration.effective import EffectiveConfig
-from fencepost.model.configuration.releases import TABLE
+from fencepost.model.configuration.known import definitions
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
@@ -28,6 +28,7 @@ _MAX_GAPS = 20
 class SharedContext:
     """What all brokers know about the world outside the simulation: settings, addresses, the real time and UUIDs.
 
+    versions: those that the brokers take of each request, by its key.
     properties: every broker property that has an effect.
     given: the names of those that the spec sets.
     addresses: (application's host, broker) -> (host name, port).
@@ -44,10 +45,12 @@ class SharedContext:
 
     def __init__(self, spec: WireSpec, config: EffectiveConfig, versions: Mapping[int, range]) -> None:
         self.mode = spec.run.mode
-        self.release = TABLE["4.1" if self.mode == "kraft" else "3.9"]
+        self.release = spec.release
         self.limits = spec.limits
         self.config = config.kafka
-        self.properties = {**config.properties, **WIRE_PROPERTIES, **spec.properties}
+        self.versions = versions
+        defaults = {name: definitions("broker", self.release.name)[name].default for name in WIRE_PROPERTIES}
+        self.properties = {**config.properties, **defaults, **spec.properties}
         self.given = (*spec.run.properties, *spec.properties)
         self.addresses: dict[tuple[int, int], tuple[str, int]] = {}
         self.batches: dict[str, bytes] = {}

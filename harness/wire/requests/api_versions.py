@@ -8,10 +8,10 @@ from fencepost.harness.wire.broker.call import Call, Refusal, error_values
 from fencepost.harness.wire.broker.shared import SharedContext, Step
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.security.vault import API_VERSIONS
+from fencepost.model.configuration.known import TRANSACTION_VERSION
+from fencepost.model.configuration.releases import ELR_FEATURE, Release
 from fencepost.model.protocol import errors
 
-#: The level of the feature metadata.version in Kafka 4.1 (4.1-IV1).
-_METADATA_VERSION = 27
 #: Before this version of ApiVersions, clients fail on a feature whose lowest level is 0 (KAFKA-17011).
 _LEVEL_0_VERSION = 4
 _UPGRADE, _SAFE_DOWNGRADE, _UNSAFE_DOWNGRADE = 1, 2, 3
@@ -21,7 +21,9 @@ _UPGRADE, _SAFE_DOWNGRADE, _UNSAFE_DOWNGRADE = 1, 2, 3
 def handle(call: Call) -> None:
     """Respond with the versions of each request, and the cluster's features."""
     if call.request.get("is_unsupported"):
-        call.respond(error_code=errors.UNSUPPORTED_VERSION, api_keys=[_versions(APIS[API_VERSIONS], call.context.mode)])
+        call.respond(
+            error_code=errors.UNSUPPORTED_VERSION, api_keys=[_versions(APIS[API_VERSIONS], call.context.release)]
+        )
         return
     if not all(map(_is_software_name, (call.request.get(f"client_software_{x}", "x") for x in ("name", "version")))):
         call.respond(error_code=errors.INVALID_REQUEST)
@@ -30,7 +32,7 @@ def handle(call: Call) -> None:
     if login.step == Step.VERSIONS:
         login.step = Step.HANDSHAKE
     call.respond(
-        api_keys=[_versions(frame.api, call.context.mode) for frame in request_frames(call.context.mode).values()],
+        api_keys=[_versions(frame.api, call.context.release) for frame in request_frames(call.context.mode).values()],
         finalized_features_epoch=max(0, call.broker.metadata_offset()),
         supported_features=tuple(
             {"name": name, "min_version": low, "max_version": high}
@@ -49,10 +51,12 @@ def _feature_levels(context: SharedContext) -> dict[str, tuple[int, int, int]]:
     """Return the lowest, the finalized and the highest level of each feature."""
     if context.mode != "kraft":
         return {}
+    release, config = context.release, context.config
+    chosen = {TRANSACTION_VERSION: config.transaction_version, ELR_FEATURE: int(config.eligible_leader_replicas_enable)}
+    levels = {name: (0, chosen.get(name, one.default), one.highest) for name, one in release.features.items()}
     return {
-        "metadata.version": (_METADATA_VERSION, _METADATA_VERSION, _METADATA_VERSION),
-        "group.version": (0, 1, 1),
-        "transaction.version": (0, context.config.transaction_version, 2),
+        "metadata.version": (release.metadata_version, release.metadata_version, release.metadata_version),
+        **levels,
     }
 
 
@@ -60,13 +64,13 @@ def _is_software_name(text: str) -> bool:
     return text.isascii() and text.replace("-", "").replace(".", "").isalnum() and text == text.strip("-.")
 
 
-def _versions(offered: Api, mode: str) -> dict[str, int]:
+def _versions(offered: Api, release: Release) -> dict[str, int]:
     """Like Kafka 4, offer Produce from version 0. Otherwise older librdkafka does not compress (KAFKA-18659)."""
     min_version = 0 if offered.title == "Produce" else offered.versions[0]
-    return {"api_key": offered.key, "min_version": min_version, "max_version": offered.last_offered(mode)}
+    return {"api_key": offered.key, "min_version": min_version, "max_version": offered.versions_in(release)[-1]}
 
 
-@api(57, "UpdateFeatures", versions=(0, 2), records=[], offered_up_to={"zk": 1})
+@api(57, "UpdateFeatures", versions=(0, 2), records=[])
 def handle_update_features(call: Call) -> None:
     """Accept only the levels that the features have, because the model reads them when it starts (KIP-584).
 

@@ -100,7 +100,7 @@ _ERRORS = Errors(
 )
 
 
-@api(1, "Fetch", versions=(4, 18), records=_RECORDS, errors=_ERRORS, offered_up_to={"zk": 17})
+@api(1, "Fetch", versions=(4, 18), records=_RECORDS, errors=_ERRORS)
 def handle(call: Call) -> None:
     """Respond when there are `min_bytes` or an error, or after `max_wait`."""
     connection = call.frame.session

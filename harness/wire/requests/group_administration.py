@@ -21,7 +21,7 @@ CLIENT_HOST = "/127.0.0.1"
 _NOT_FOUND_VERSION = 6
 
 
-@api(15, "DescribeGroups", versions=(0, 6), records=[], offered_up_to={"zk": 5})
+@api(15, "DescribeGroups", versions=(0, 6), records=[])
 def handle_describe(call: Call) -> None:
     """Respond with the state and the members of each classic group."""
     requests = {group: DescribeGroupRequest(group, CLASSIC, call.principal) for group in call.request.groups}

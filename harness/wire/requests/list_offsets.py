@@ -37,7 +37,7 @@ def _as_sent(asked: Asked, error: str) -> str | None:
 _ERRORS = Errors(before=(*OF_LEADER, errors.OFFSET_NOT_AVAILABLE), as_sent=_as_sent, final=TOPIC_DENIED)
 
 
-@api(2, "ListOffsets", versions=(1, 11), records=[], errors=_ERRORS, offered_up_to={"kraft": 10, "zk": 9})
+@api(2, "ListOffsets", versions=(1, 11), records=[], errors=_ERRORS)
 def handle(call: Call) -> None:
     """Respond with an offset for each partition. A partition that is named twice is refused."""
     asked = [

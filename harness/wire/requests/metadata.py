@@ -27,7 +27,7 @@ _ERRORS = Errors(before=(errors.LEADER_NOT_AVAILABLE,), final=TOPIC_DENIED)
 _MOST_MISSING = 100
 
 
-@api(3, "Metadata", versions=(0, 13), records=[CREATION], errors=_ERRORS, offered_up_to={"zk": 12})
+@api(3, "Metadata", versions=(0, 13), records=[CREATION], errors=_ERRORS)
 def handle(call: Call) -> None:
     """Respond with the unfenced brokers and the topics. Begin to create the missing ones, if that is allowed."""
     values = _metadata(call)
@@ -140,7 +140,7 @@ def _partitions(call: Call, topic_id: str) -> list[Values]:
     ]
 
 
-@api(60, "DescribeCluster", versions=(0, 2), records=[], offered_up_to={"zk": 1})
+@api(60, "DescribeCluster", versions=(0, 2), records=[])
 def handle_describe_cluster(call: Call) -> None:
     """Respond with the brokers. Clients cannot reach the controllers."""
     endpoint_type = call.request.get("endpoint_type", _BROKER_ENDPOINTS)

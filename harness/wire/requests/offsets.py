@@ -98,8 +98,6 @@ _FETCH_ERRORS = Errors(
     as_sent=_as_sent,
     final=GROUP_DENIED,
 )
-#: Topic ids came with Kafka 4.2.
-_WITHOUT_IDS = {"kraft": 9, "zk": 9}
 
 
 class Commit:
@@ -144,7 +142,7 @@ class Commit:
         call.respond(topics=by_topic(results))
 
 
-@api(8, "OffsetCommit", versions=(2, 10), records=[COMMITS], errors=COMMIT_ERRORS, offered_up_to=_WITHOUT_IDS)
+@api(8, "OffsetCommit", versions=(2, 10), records=[COMMITS], errors=COMMIT_ERRORS)
 def handle_commit(call: Call) -> None:
     """Commit the offsets of the partitions that exist."""
     request, commit = call.request, Commit(call)
@@ -176,7 +174,6 @@ def _reads(_: Message, response: Values) -> Iterator[Described]:
     versions=(1, 10),
     records=[Received("app-fetch-offsets", _reads)],
     errors=_FETCH_ERRORS,
-    offered_up_to=_WITHOUT_IDS,
 )
 def handle_fetch(call: Call) -> None:
     """Respond with the committed offsets of each group: those of the named partitions, or all."""

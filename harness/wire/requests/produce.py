@@ -119,7 +119,6 @@ _ERRORS = Errors(
     versions=(3, 13),
     records=[Sent("app-produce", _batches, _outcome)],
     errors=_ERRORS,
-    offered_up_to={"zk": 11},
 )
 def handle(call: Call) -> None:
     """Append each partition's batch. Without acks there is no response, and an error closes the connection."""

@@ -53,7 +53,7 @@ def _error_of(_: Named, response: Any) -> Values:
     return error_values(response)
 
 
-@api(45, "AlterPartitionReassignments", versions=(0, 1), records=[], offered_up_to={"zk": 0})
+@api(45, "AlterPartitionReassignments", versions=(0, 1), records=[])
 def handle_alter_reassignments(call: Call) -> None:
     """Begin or cancel the reassignment of each partition."""
     may_resize = call.request.get("allow_replication_factor_change", True)

@@ -68,7 +68,7 @@ def _transaction(call: Call, name: str) -> Values:
     }
 
 
-@api(66, "ListTransactions", versions=(0, 2), records=[], offered_up_to={"zk": 1})
+@api(66, "ListTransactions", versions=(0, 2), records=[])
 def handle_list(call: Call) -> None:
     """Respond with this coordinator's transactional ids that pass the filters."""
     request, coordinator = call.request, call.broker.transactions

@@ -155,7 +155,6 @@ def _ends(request: Message, _: SharedContext) -> Iterator[Described]:
     versions=(0, 5),
     records=[Sent("app-end-transaction", _ends, _outcome)],
     errors=_ERRORS,
-    offered_up_to={"zk": 4},
 )
 def handle_end(call: Call) -> None:
     """Commit or abort a transaction."""
@@ -169,7 +168,7 @@ def _respond_end(call: Call, response: Any) -> None:
     _respond_producer(call, response)
 
 
-@api(28, "TxnOffsetCommit", versions=(0, 5), records=[COMMITS], errors=_COMMIT_ERRORS, offered_up_to={"zk": 4})
+@api(28, "TxnOffsetCommit", versions=(0, 5), records=[COMMITS], errors=_COMMIT_ERRORS)
 def handle_offset_commit(call: Call) -> None:
     """Commit offsets as a part of a transaction."""
     request, commit = call.request, Commit(call)

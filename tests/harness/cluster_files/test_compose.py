@@ -56,7 +56,8 @@ def test_anchors_racks_and_services_that_are_no_brokers(write):
 def test_each_image_has_its_own_names_and_defaults(write, image, variables, replication, note):
     asked = read(write(compose(service("k", image, *variables))))
     assert summary(asked) == (ALONE, replication)
-    assert has_note(asked, note) if note else all("ephemeral" in one or "3.7" in one for one in asked.notes)
+    usual = ("ephemeral", "3.7", "the nearest release")
+    assert has_note(asked, note) if note else all(any(words in one for words in usual) for one in asked.notes)
 
 
 def test_apaches_image_without_variables_is_one_node_with_the_example_file(write):

@@ -42,7 +42,7 @@ def test_what_needs_the_model_is_refused_by_name(options, why, tmp_path, monkeyp
     ("keys", "said"),
     [
         ('real-kafka = true\nkafka-home = "kafka"\nmode = "zk"', "Kafka 4.4.0 cannot run on ZooKeeper"),
-        ('kafka-version = "3.9.1"', "needs --real-kafka; this run is simulated"),
+        ('kafka-home = "kafka"', "needs --real-kafka; this run is simulated"),
     ],
 )
 def test_the_file_chooses_the_brokers(keys, said, tmp_path, monkeypatch, capsys):

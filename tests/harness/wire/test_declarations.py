@@ -42,7 +42,9 @@ def load() -> Iterator[Load]:
 
 
 def one_broker() -> WireCluster:
-    return WireCluster(wire_spec(1, brokers=1, topics=[Topic("orders", 1, configs={"segment.ms": "9000"})]))
+    return WireCluster(
+        wire_spec(1, brokers=1, kafka_version="4.4", topics=[Topic("orders", 1, configs={"segment.ms": "9000"})])
+    )
 
 
 def test_the_example_of_the_architecture_page_is_offered_and_served(load: Load) -> None:
