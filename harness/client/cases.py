@@ -1,4 +1,9 @@
-"""The cases of a library's sweep: each request of each role, with each error that Kafka can give it, once."""
+"""The cases of a library's sweep: each request of each role, with each error that Kafka can give it, once.
+
+A client library is tested through a *driver*, a small program that uses it in one *role*: producer, consumer or
+pipeline. A *sweep* runs the driver once for each *case*: one request that gets one error. The requests come from the
+driver's run without faults (`watched`). A case's run is named `sweep/ROLE/REQUEST/ERROR`.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Any

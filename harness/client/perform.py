@@ -1,4 +1,12 @@
-"""One run of a driver, as a campaign against an application performs it."""
+"""Performs one run of `fencepost client`, in which a driver uses a client library under faults.
+
+A *driver* is a small program that does a *job* with the library, and prints what it does. To the rest of the harness it
+is an application like any other, so campaigns and shrinking work unchanged; `ClientPlan` only says what differs.
+
+A run starts one instance for each job, and feeds their input topics. The `Conductor` puts their lines into the history,
+and decides when the faults end and when the run is over. Afterwards each violation gets the requests that led to it,
+from the `Transcript`. A *case* is a short run of the sweep, with one error in one request.
+"""
 
 import re
 from collections.abc import Mapping, Sequence

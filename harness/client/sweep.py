@@ -1,4 +1,9 @@
-"""A campaign against a library whose first seeds are the cases of its sweep, and what has become of those."""
+"""A campaign against a library whose first seeds are the cases of its sweep, and what has become of those.
+
+A *campaign* performs one run for each seed, and its *subject* says what that run is. A *sweep* gives each request of
+the library each of its errors, one *case* at a time. Here the first seeds stand for the cases, so that the sweep gets
+the campaign's workers, journal and report. The later seeds have random faults as usual.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

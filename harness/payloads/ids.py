@@ -1,4 +1,8 @@
-"""Where a record has the id that relates it to others."""
+"""Where a record has the id that relates it to others.
+
+To see that each input of a pipeline has one output, both need the same id. The user names its *place*: the key, the
+value, a header, or a field inside JSON, Avro or Protobuf. Ids are compared as text.
+"""
 
 import json
 import re

@@ -129,7 +129,8 @@ class _Rows:
         self.pairs: list[list[int | None]] = [[None, None] for _ in calls]
         for position, (*_, place, event) in enumerate(rows):
             if place >= 0:
-                self.pairs[place][event[_TYPE] != INVOKE] = position
+                side = 0 if event[_TYPE] == INVOKE else 1
+                self.pairs[place][side] = position
         self._by_call = {
             (str(call.process), call.clock.time(call.call), call.f): place for place, call in enumerate(calls)
         }

@@ -14,6 +14,8 @@ def is_boolean(node: ast.expr) -> bool:
     match node:
         case ast.Compare() | ast.UnaryOp(op=ast.Not()) | ast.Call(func=ast.Name(id="bool" | "any" | "all")):
             return True
+        case ast.Call(func=ast.Name(id="isinstance") | ast.Attribute(attr="startswith" | "endswith")):
+            return True
         case ast.BoolOp(values=values):
             return all(map(is_boolean, values))
         case ast.Name(id=name) | ast.Attribute(attr=name):
@@ -28,6 +30,8 @@ def objection(node: ast.AST) -> str | None:
                 return "write the loop's condition as an if"
         case ast.BinOp(op=ast.Add() | ast.Sub() | ast.Mult()) if is_boolean(node.left) or is_boolean(node.right):
             return "do not compute with a Boolean"
+        case ast.Subscript(slice=ast.Compare() | ast.UnaryOp(op=ast.Not()) as index) if is_boolean(index):
+            return "do not index with a Boolean"
         case ast.AugAssign(op=ast.Add() | ast.Sub()) if is_boolean(node.value):
             return "do not compute with a Boolean"
         case ast.Call(func=ast.Attribute(attr="rpartition" | "rsplit") as method, args=[ast.Constant(value="-"), *_]):
@@ -58,6 +62,8 @@ def test_the_source_is_plain() -> None:
         "for x in xs if ready else (): pass",
         "lines = [line] * is_new",
         "total += code != 0",
+        "indent = '  ' * label.startswith(' ')",
+        "word = WORDS[left > 0]",
         "topic = event.key.rpartition('-')[0]",
         "Row(a, b, c, d, e, f, g, h)",
         'class Row:\n """held: in how many runs."""',

@@ -1,4 +1,9 @@
-"""Fencepost's own use of the schema registry. It never writes to a real one."""
+"""Fencepost's own use of a run's schema registry, which is the built-in one or a real one that the user names.
+
+It needs the registry for two things: to fetch the schema that a record's framing names, so that it can find the
+record's id; and to get the id of a schema with which it encodes the application's input. The built-in registry is asked
+directly, a real one over HTTP. Nothing is ever written to a real one.
+"""
 
 import json
 from collections.abc import Mapping, Sequence

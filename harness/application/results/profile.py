@@ -1,4 +1,9 @@
-"""What an application does in a run without faults. Seeds aim their faults by it."""
+"""What an application does in a run without faults. Seeds aim their faults by it.
+
+A fault can wait for a *point*, a step of the application such as `application:committed` or
+`application:fetched:orders`. A fault that waits for a step which never comes tests nothing. So the profile counts how
+often each point was reached, and notes which partitions, requests, groups and timeouts the application uses.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,4 +1,13 @@
-"""The runs of `fencepost exec` without `--runs`: perhaps some without faults, then one for each schedule."""
+"""The runs of `fencepost exec` without `--runs`: perhaps some without faults, then one for each schedule.
+
+A *schedule* is a list of faults, or a *scenario*: a named group of faults that waits for a step of the application. A
+run without faults comes first if the others need it as their *reference*: to compare their output with, or to learn
+which services and groups there are, so that each scenario can be *aimed* at each. The seed chooses which occurrence of
+its step a scenario hits.
+
+A scenario that the user has named must happen, or the verdict is UNKNOWN. One of `--schedule all` may instead be *not
+applicable*, as a rebalance is to a program without a consumer group. `combine` gives one verdict for all runs.
+"""
 
 import time
 from collections.abc import Callable, Iterator, Sequence, Set

@@ -1,4 +1,9 @@
-"""Runs the cases of a sweep in parallel, the likeliest first, and keeps a journal for `--resume`."""
+"""Runs the cases of a sweep in parallel, the likeliest first, and keeps a journal for `--resume`.
+
+A *sweep* fails each request of an application in each way, one short run for each *case*. The `planner` makes the cases
+in two rounds. The first has the requests of a run without faults. The second has those that the application sent only
+because of a fault in the first, such as a search for a new coordinator. The results go into the `Grid`.
+"""
 
 import math
 import time

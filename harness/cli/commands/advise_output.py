@@ -1,4 +1,9 @@
-"""The output of `fencepost advise`: text, Markdown for a ticket, or JSON."""
+"""The output of `fencepost advise`: text, Markdown for a ticket, or JSON.
+
+`advise` simulates failures of the user's cluster, one *row* for each kind, and proposes changes. An `Answer` holds that
+result with what the user gave. By default it is printed as one screen. The full text and the Markdown are made from the
+same `Section`s. A *gate* is a row that must pass for the exit code 0.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
@@ -226,10 +231,12 @@ def _markdown(sections: Sequence[Section]) -> list[str]:
                 *((*row, ROWS[row[0]].failure) for row in section.rows),
             ]
             lines += ["", *(f"| {' | '.join(map(escaped, row))} |" for row in table)]
-        lines += ([""] if section.lines else []) + [
-            f"{'  ' * label.startswith(' ')}- {f'**{escaped(label.strip())}** ' if label else ''}{escaped(text)}"
-            for label, text in section.lines
-        ]
+        if section.lines:
+            lines.append("")
+        for label, text in section.lines:
+            indent = "  " if label.startswith(" ") else ""
+            heading = f"**{escaped(label.strip())}** " if label else ""
+            lines.append(f"{indent}- {heading}{escaped(text)}")
     return lines
 
 

@@ -1,4 +1,9 @@
-"""`fencepost exec --init`: writes a first `fencepost.toml` from what a command does."""
+"""`fencepost exec --init`: writes a first `fencepost.toml` from what a command does.
+
+The command is run once without faults, which gives a `Discovery`: the topics that it read and wrote, its groups, and
+the pipelines whose inputs each had one output. The file gets these with comments, and the options that the user typed.
+What may be a secret is replaced by stars.
+"""
 
 import json
 import os

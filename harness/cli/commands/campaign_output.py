@@ -1,4 +1,10 @@
-"""The output of `campaign` and `soak`: progress, the verdict, the failures by rule, and what to try next."""
+"""The output of `campaign` and `soak`: progress, the verdict, the failures by rule, and what to try next.
+
+A *campaign* is many runs, one for each seed, and each leaves a `SeedOutcome`. This module only presents them: on the
+terminal, as JSON and as JUnit XML. Terminal lines are added to a `Screen`, each with a `Rank`. The screen leaves out
+the lowest ranks until the rest fits, unless `--verbose` is given. A seed that is *set aside* tested nothing by chance,
+and does not count against the verdict.
+"""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict

@@ -1,4 +1,9 @@
-"""`fencepost advise --migration`: its options and its output."""
+"""`fencepost advise --migration`: its options and its output.
+
+It says whether Kafka would accept the cluster's settings for a migration from ZooKeeper to KRaft; a *precondition* that
+`blocks` means that it would not. It then simulates the migration with the given number of partitions, and prints for
+each step how long it takes, the worst effect of one crash, and how to roll back.
+"""
 
 from dataclasses import replace
 from pathlib import Path

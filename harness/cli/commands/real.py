@@ -1,4 +1,9 @@
-"""`fencepost real`: start real servers on this machine, inject faults, and check the history."""
+"""`fencepost real`: start real servers on this machine, inject faults, and check the history.
+
+This module has the group of commands, `real zookeeper`, and what `real kafka` shares with it. Each command builds a
+*target*, which knows how to start or reach the servers and their clients. `run_and_report` runs it under the faults
+that the options ask for, and prints the verdict.
+"""
 
 import shlex
 import sys

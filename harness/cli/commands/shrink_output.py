@@ -1,4 +1,8 @@
-"""The output of `fencepost shrink`: progress, then the minimal failure."""
+"""The output of `fencepost shrink`: progress, then the minimal failure.
+
+A *shrinker* repeats a failing run with fewer faults, operations and nodes, for as long as the same rule is broken.
+`Shrunk` is its result. The lines go to a `Screen`, which leaves out those of a low `Rank` if they do not fit.
+"""
 
 from collections.abc import Callable
 from functools import partial

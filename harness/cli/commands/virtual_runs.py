@@ -1,4 +1,12 @@
-"""`replay` and `shrink` of a run in virtual time. Both run the application again, and say so first."""
+"""`replay` and `shrink` of a run in virtual time. Both run the application again, and say so first.
+
+In virtual time the user's program runs inside the simulation, so a run repeats exactly. Such a run stores its command
+line. To repeat it, that line is parsed again by its own command, which hands over the `Plan` of its runs instead of
+running it.
+
+A stored command can do all that the user can. So it is run without asking only if this user has stored it on this
+machine.
+"""
 
 import contextlib
 import os

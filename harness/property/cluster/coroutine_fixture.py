@@ -1,4 +1,11 @@
-"""The fixture `virtual_cluster`: runs a test's coroutine against a simulated cluster, in virtual time."""
+"""The fixture `virtual_cluster`: runs a test's coroutine against a simulated cluster, in virtual time.
+
+The coroutine runs in a forked process, in lockstep with the cluster, through the same code as `fencepost exec`. How it
+ended comes back as an `Ending`, and its changes to the test's objects are copied back (`SharedObjects`). A failed
+assertion makes the run INVALID. One that was never reached makes it UNKNOWN.
+
+Under Hypothesis, an example that tested nothing by chance is set aside with `defer`. The test fails if too many are.
+"""
 
 import inspect
 import pickle

@@ -1,4 +1,9 @@
-"""Combines the attributes of a `ClusterMachine` with the markers of its test."""
+"""Combines the attributes of a `ClusterMachine` with the markers of its test.
+
+A `ClusterMachine` is a state machine of Hypothesis that drives a simulated cluster. Its cluster can be configured by
+attributes of the class, and by `@pytest.mark.fencepost`. A setting that had no effect would let a test pass on another
+cluster than its author meant. So one that is misspelt, or is in the wrong place, is refused.
+"""
 
 import difflib
 import inspect

@@ -1,4 +1,8 @@
-"""Finds the requests that the ACLs have refused. Many clients only log that, and then do nothing."""
+"""Finds the requests that the ACLs have refused. Many clients only log that, and then do nothing.
+
+The *gateway* passes the requests of real clients to the simulated brokers, and shows each request and response to its
+observers. This one collects a few refusals, so that the result can name them.
+"""
 
 from collections.abc import Iterator, Mapping
 
