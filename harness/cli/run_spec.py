@@ -1,4 +1,9 @@
-"""Build the spec of a simulated run from the options of `run`, `campaign` and `advise`."""
+"""Build the spec of a simulated run from the options of `run`, `campaign` and `advise`.
+
+A spec is the complete description of a run: cluster, settings, faults and workload. It comes from three sources: the
+options, the user's configuration files or running cluster, and a schedule, which may be a stored run. If none of them
+describes a cluster, the seed generates one.
+"""
 
 from dataclasses import replace
 from typing import Any, NamedTuple

@@ -1,4 +1,10 @@
-"""One run of real clients against real brokers. It cannot be replayed, so it has no recording."""
+"""One run of real clients against real brokers. It cannot be replayed, so it has no recording.
+
+The clients connect to stand-ins: nodes of the simulated network, one for each real broker, which relay the requests
+to it. So the simulation's network faults and its record of the clients' requests work as without real brokers. The
+view is what Fencepost's own client has last read from the real cluster: leaders, logs and health. A gap is a reason
+why the run cannot be called valid.
+"""
 
 import threading
 import time

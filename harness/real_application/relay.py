@@ -1,5 +1,9 @@
 """Passes the requests that reach a stand-in on to its real broker, and the responses back.
 
+A stand-in is the node of the simulated network to which clients connect in place of one real broker. A frame is a
+request or a response on that network. The relay also reports points, the moments such as "committing" for which a
+fault can wait, with the topics, groups or transactional ids that they concern.
+
 Each connection has a thread, which has one request at a time at the broker. Kafka reads no further one meanwhile.
 """
 

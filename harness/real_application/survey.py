@@ -1,4 +1,8 @@
-"""The leaders and logs of a real cluster, as Fencepost's own client reads them a few times a second."""
+"""The leaders and logs of a real cluster, as Fencepost's own client reads them a few times a second.
+
+A run needs them to aim faults at leaders, to see whether the application has caught up, and to compare what was
+acknowledged with what is stored. The survey keeps a copy of each partition's log, and extends it at each update.
+"""
 
 import time
 from contextlib import suppress

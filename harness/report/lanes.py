@@ -1,4 +1,8 @@
-"""The lanes of nodes and partitions, as JSON data. A span begins with [from_us, to_us]."""
+"""The lanes of nodes and partitions, as JSON data. A span begins with [from_us, to_us].
+
+A lane is one row of the HTML report's timeline, and a span is a stretch of it in which something held, such as a role.
+`past` answers what the state of a node or a partition was at any point of the history.
+"""
 
 from functools import partial
 from itertools import groupby

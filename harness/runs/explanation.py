@@ -1,4 +1,9 @@
-"""Explains a failing simulated run: replays it with a trace, and varies it if it is small."""
+"""Explains a failing simulated run: replays it with a trace, and varies it if it is small.
+
+The trace shows which event caused which, and gives the steps that led to the violation. An experiment is the same run
+with one variation, such as one fault less. If it passes, that fault was needed, and the parting is where the two runs
+begin to differ. A budget of simulation work limits the replay and the experiments.
+"""
 
 from typing import Any
 

@@ -1,4 +1,9 @@
-"""One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec."""
+"""One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec.
+
+The spec describes the cluster, its faults and its workload. An `Execution` simulates it, and records the history. A
+claim is something that the run was to show, and a gap is a reason why it has not: with a gap, a run without violations
+is unknown. The module also turns a result into the data of `results.json`, and stores it.
+"""
 
 import traceback
 from dataclasses import asdict, dataclass, field
@@ -9,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.decision import VALID, Evidence
-from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict_word import VerdictWord
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
@@ -262,7 +267,10 @@ def _begin(spec: "RunSpec", is_one_of_many: bool = False, counts_refusals: bool 
 def drive(execution: Execution, until_us: int | None = None) -> Crash | None:
     """Run to the end or to `until_us`. Return the crash if the model raised an exception."""
     try:
-        execution.run_to_end() if until_us is None else execution.run_until(until_us)
+        if until_us is None:
+            execution.run_to_end()
+        else:
+            execution.run_until(until_us)
     except Exception as error:
         return _crash(error, execution.cluster.now_us)
     return None
@@ -430,20 +438,24 @@ def verdict_report(
 
 def violations_of(results: "Sequence[Result]") -> list[dict[str, Any]]:
     """Return the violations as JSON data, the earliest first."""
-    violations: list[dict[str, Any]] = [
+    return [
         {
             "rule": violation.rule,
-            "checker": result.checker,
+            "checker": checker,
             "message": violation.message,
             "time_us": violation.time_us,
             "node": violation.node,
             "key": violation.key,
             "events": list(violation.events),
         }
-        for result in results
-        for violation in result.violations
+        for checker, violation in earliest_first(results)
     ]
-    return sorted(violations, key=lambda violation: (violation["time_us"], violation["rule"]))
+
+
+def earliest_first(results: "Sequence[Result]") -> list[tuple[str, Violation]]:
+    """Return each violation with the name of its checker, in the order of a report."""
+    found = [(result.checker, violation) for result in results for violation in result.violations]
+    return sorted(found, key=lambda one: (one[1].time_us, one[1].rule))
 
 
 def step_fields(steps: "Sequence[Step]") -> dict[str, Any]:

@@ -103,7 +103,10 @@ def remove_output(path: Path, kind: OutputKind, option: str = "") -> None:
     check_output(path, kind, option)
     try:
         if not _is_stream(path) and kind.wrote(path):
-            os.truncate(path, 0) if path.is_symlink() else path.unlink()
+            if path.is_symlink():
+                os.truncate(path, 0)
+            else:
+                path.unlink()
     except OSError as error:
         raise InputError(f"{option} {path}: cannot be removed: {error.strerror or error}".lstrip()) from None
 

@@ -180,7 +180,10 @@ def _wait(
 def _kill(process: "subprocess.Popen[bytes]") -> None:
     """Kill a command and its children. That may fail if they run as another user."""
     with contextlib.suppress(OSError, subprocess.TimeoutExpired):
-        os.killpg(process.pid, signal.SIGKILL) if os.name == "posix" else process.kill()
+        if os.name == "posix":
+            os.killpg(process.pid, signal.SIGKILL)
+        else:
+            process.kill()
         process.wait(5)
 
 

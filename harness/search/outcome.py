@@ -1,4 +1,8 @@
-"""The result of one seed of a campaign."""
+"""The result of one seed of a campaign.
+
+It is small enough to be sent between processes, and is stored as one line of the campaign's journal, from which an
+interrupted campaign resumes. A branch is a copy of the seed's run that goes on with further faults.
+"""
 
 import json
 from collections import Counter

@@ -1,4 +1,9 @@
-"""The parameters and the results of a campaign. Their size does not grow with the number of seeds."""
+"""The parameters and the results of a campaign. Their size does not grow with the number of seeds.
+
+A campaign runs one test with many seeds. `Campaign` adds up their outcomes as they arrive, and keeps only the first
+few of each kind; the journal, a file, has all. A claim is something that the runs were to show, and a gap is a reason
+why it is still open. The `Series` combines those of all runs into the verdict.
+"""
 
 import hashlib
 from collections import Counter

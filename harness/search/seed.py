@@ -1,4 +1,9 @@
-"""A worker's part of a campaign on the model: run one seed and its branches, and store what is kept."""
+"""A worker's part of a campaign on the model: run one seed and its branches, and store what is kept.
+
+A branch is a copy of the seed's run at a handover, such as a change of leader, that goes on with further faults. A
+tracer watches the seed's own run for that purpose. The outcome is the summary that the campaign gets back. With
+`search_only`, only runs that do not pass get a report.
+"""
 
 import os
 import time

@@ -1,5 +1,8 @@
 """A run in progress: the cluster, its clients and its nemesis, built from a spec.
 
+The spec describes the run, and the nemesis injects its faults. The phases are: faults under load, the heal, which ends
+them, a period of recovery, and the clients' final reads. These begin early if the cluster has recovered early.
+
 The phases are scheduled in virtual time, so a run can be stopped and inspected at any moment.
 """
 

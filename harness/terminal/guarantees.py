@@ -1,5 +1,9 @@
 """What a valid run or campaign has shown: a line for each guarantee, and the checks that were skipped.
 
+A claim is something that a run was to show, with counts of what it saw. A guarantee is a claim about the system, such
+as a single controller. It was challenged if something happened that could have broken it, and is waived if there was
+a reason not to check it.
+
 VALID: 24 runs with 588 faults
   single controller      held through 41 elections
   epoch fencing          held; 212 stale requests were refused

@@ -43,7 +43,10 @@ def replay_data(result: "Replay") -> dict[str, Any]:
 def print_replay(result: "Replay", verbose: bool = False) -> None:
     """Print "identical" or the first difference. If the model has changed and they differ, print the stored verdict."""
     screen = Screen(verbose=verbose)
-    _add_stored(screen, result) if result.verdict == "unknown" else add_comparison(screen, result)
+    if result.verdict == "unknown":
+        _add_stored(screen, result)
+    else:
+        add_comparison(screen, result)
     screen.show(result.verdict)
 
 

@@ -1,4 +1,9 @@
-"""The rows of a violation: what happened, the steps that led to it, and what the experiments showed."""
+"""The rows of a violation: what happened, the steps that led to it, and what the experiments showed.
+
+A step is an event on the way to the violation. It is a mistake ("contrary") if a node acted against the cluster's true
+state. An experiment is the same run with one change, such as a fault less. Each row has a rank, by which the screen
+drops rows if room is short.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

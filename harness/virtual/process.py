@@ -115,7 +115,10 @@ class Process:
         if deadline is not None and time.monotonic() > deadline:
             return False
         for descriptor, _ in self._poll.poll(None if deadline is None else max(0, deadline - time.monotonic()) * 1000):
-            self._read_stream(descriptor) if descriptor in self._streams else self._channel.read()
+            if descriptor in self._streams:
+                self._read_stream(descriptor)
+            else:
+                self._channel.read()
         return True
 
     def _read_output(self) -> None:

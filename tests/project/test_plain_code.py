@@ -28,6 +28,8 @@ def objection(node: ast.AST) -> str | None:
         case ast.For(iter=ast.IfExp() as choice) | ast.comprehension(iter=ast.IfExp() as choice):
             if {"()", "[]"} & {ast.unparse(choice.body), ast.unparse(choice.orelse)}:
                 return "write the loop's condition as an if"
+        case ast.Expr(value=ast.IfExp()):
+            return "write a choice between two actions as an if"
         case ast.BinOp(op=ast.Add() | ast.Sub() | ast.Mult()) if is_boolean(node.left) or is_boolean(node.right):
             return "do not compute with a Boolean"
         case ast.Subscript(slice=ast.Compare() | ast.UnaryOp(op=ast.Not()) as index) if is_boolean(index):
@@ -60,6 +62,7 @@ def test_the_source_is_plain() -> None:
     "source",
     [
         "for x in xs if ready else (): pass",
+        "close() if leaves else crash()",
         "lines = [line] * is_new",
         "total += code != 0",
         "indent = '  ' * label.startswith(' ')",

@@ -1,4 +1,9 @@
-"""A simulated cluster that real Kafka clients connect to, with its faults and the verdict about those clients."""
+"""A simulated cluster that real Kafka clients connect to, with its faults and the verdict about those clients.
+
+`LiveCluster` is the public class, and ties the parts of a run together. The deployment is the checked form of its
+arguments. The server has the sockets and the simulation behind them. A supervisor runs the processes of one command.
+The course collects what the history does not show, such as failed commands and gaps: the reasons against VALID.
+"""
 
 import contextlib
 import copy

@@ -1,4 +1,8 @@
-"""The rows that tell the result of an application. data: as `exec --json` prints it, and as it is stored."""
+"""The rows that tell the result of an application. data: as `exec --json` prints it, and as it is stored.
+
+It serves the terminal and pytest's messages. Each row has a rank, by which the screen drops rows if room is short. A
+gap is a reason why the verdict is UNKNOWN, and a claim is something that the run was to show.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence

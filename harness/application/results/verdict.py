@@ -1,4 +1,9 @@
-"""The verdict about an application, and the stored run."""
+"""The verdict about an application, and the stored run.
+
+`check_application` runs the checkers over a finished run, and adds the figures about the application to the report.
+The execution is the simulated cluster with its history. The course is what was noted beside the history, such as the
+expectations, the commands' output and the gaps: the reasons against VALID.
+"""
 
 import io
 import json
@@ -19,7 +24,7 @@ from fencepost.harness.application.results.missed_processes import process_notes
 from fencepost.harness.application.results.python_terms import in_python_terms
 from fencepost.harness.application.results.records import disagreement, keys_of, outputs_of
 from fencepost.harness.report.writing import CheckedRun, write_report
-from fencepost.harness.runs.run import RunResult, finish, report
+from fencepost.harness.runs.run import RunResult, earliest_first, finish, report
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.terminal import output
@@ -191,11 +196,10 @@ def check_application(
         run = finish(make, final_header(execution, course, [*course.gaps, *limits, *fault_gaps]), events, watch=watch)
         data = report(run)
     own = next(result for result in run.results if result.checker in OWN_CHECKERS)
-    records = {one.message: one.records for one in own.violations}
-    bugs = {one.message: one.client_bug for one in own.violations}
-    for violation in data["violations"]:
-        violation["client_bug"] = bugs.get(violation["message"])
-        violation["keys"] = keys_of(execution, course, records.get(violation["message"], ()))
+    for violation, (checker, found) in zip(data["violations"], earliest_first(run.results), strict=True):
+        is_own = checker == own.checker
+        violation["client_bug"] = found.client_bug if is_own else None
+        violation["keys"] = keys_of(execution, course, found.records if is_own else ())
         if violation["rule"] == VERIFIED.name and course.verification is not None:
             violation["output"] = course.verification.output
     answers = [

@@ -1,4 +1,9 @@
-"""An application as the subject of a campaign: which faults a seed has, and how a worker runs it."""
+"""An application as the subject of a campaign: which faults a seed has, and how a worker runs it.
+
+A campaign runs many seeds in worker processes. The plan says how to start the application. The reference is its run
+without faults, whose profile lists the requests that it sent, so that generated faults aim at steps that it really
+takes. A schedule is a given list of faults, or a scenario: a named fault such as a lost acknowledgement.
+"""
 
 import hashlib
 import json

@@ -1,5 +1,9 @@
 """Repeats a failure of an application to see how often it returns, and removes the faults that it does not need.
 
+An exact run, one in virtual time, is repeatable and needs one try. Its shrinking also tries fewer instances of the
+application, and errors of brokers in place of the faults that caused them. It keeps the symptom, which tells two
+failures of one rule apart. The plan knows how to start the application, and a run has its seed and its faults.
+
 A run in real time is not repeatable, so one that passes proves little. Each smaller schedule is therefore tried
 often enough that a failure which returns at the measured rate would probably show.
 """

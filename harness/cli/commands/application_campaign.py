@@ -1,4 +1,8 @@
-"""`fencepost exec --runs`: a run without faults, the campaign, and the repetition of its failures, with the output."""
+"""`fencepost exec --runs`: a run without faults, the campaign, and the repetition of its failures, with the output.
+
+The run without faults is the reference: it must pass, and shows at which steps the faults can be aimed. The plan says
+how to start the application. Afterwards the first failure of each rule is reduced, which means repeated and shrunk.
+"""
 
 import shlex
 from collections import Counter

@@ -1,4 +1,9 @@
-"""The output of `fencepost exec` and `fencepost cluster`."""
+"""The output of `fencepost exec` and `fencepost cluster`.
+
+An outcome is the result of one schedule: the run without faults (the reference), a scenario, or a file of faults. One
+outcome is printed in full. Several get a verdict on all, a list by verdict, and the details of the first that did not
+pass. A failure is reduced if it was repeated and shrunk, and then its smallest run is shown.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict
@@ -133,7 +138,10 @@ def _add_outcome(screen: Screen, outcome: Outcome, is_named: bool) -> None:
     if is_named:
         screen.heading(("without faults" if outcome.is_reference else outcome.name, "bold"))
     shrunk = shrunk_data(outcome.reduced, result.data["run_directory"])
-    result.add_rows(screen) if shrunk is None else summary.add_result(screen, shrunk)
+    if shrunk is None:
+        result.add_rows(screen)
+    else:
+        summary.add_result(screen, shrunk)
     if outcome.reduced is not None:
         add_reduced(screen, outcome.reduced)
     summary.add_stored(screen, shrunk or result.data)

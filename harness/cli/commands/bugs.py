@@ -56,7 +56,10 @@ def show(bug_id: str, as_json: bool) -> int:
 
     bug = _known(bug_id)
     data = bug_output.bug_data(bug, bug_reproduction(bug.bug_id))
-    output.print_json(data) if as_json else bug_output.print_bug(data)
+    if as_json:
+        output.print_json(data)
+    else:
+        bug_output.print_bug(data)
     return EXIT_VALID
 
 

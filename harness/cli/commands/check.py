@@ -102,7 +102,10 @@ def _recheck(
         if report is not None:
             watch.begin(f"writing the report of {history}")
             write_report(read_with_results(history, data), report)
-    output.print_json(data) if as_json else output.print_check(data, verbose, report)
+    if as_json:
+        output.print_json(data)
+    else:
+        output.print_check(data, verbose, report)
     replay = output.replay_line(str(history)) if history.is_dir() else typed_command()
     write_junit(junit, "check", lambda: [case_of(str(history), data, replay)])
     return EXIT_CODES[data["verdict"]]
@@ -143,7 +146,10 @@ def _check_against_model(
         report = None
     if report is not None:
         _write_report(report, history, options, NameMapping(fields, functions), data)
-    print_json(data) if as_json else check_output.print_result(data, options["explain"])
+    if as_json:
+        print_json(data)
+    else:
+        check_output.print_result(data, options["explain"])
     if report is not None and not as_json:
         say(f"report   {report}")
     if junit is not None:

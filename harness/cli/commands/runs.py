@@ -120,13 +120,17 @@ def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool,
     if at is not None:
         with Progress() as watch:
             moment = replays.moment(run_dir, at, None if at == "violation" else read_duration(at), watch)
-        output.print_json(replay_output.moment_data(moment)) if as_json else replay_output.print_moment(moment)
+        if as_json:
+            output.print_json(replay_output.moment_data(moment))
+        else:
+            replay_output.print_moment(moment)
         return EXIT_VALID
     with Progress() as watch:
         result = replays.replay(run_dir, watch)
-    output.print_json(replay_output.replay_data(result)) if as_json else replay_output.print_replay(
-        result, options["verbose"]
-    )
+    if as_json:
+        output.print_json(replay_output.replay_data(result))
+    else:
+        replay_output.print_replay(result, options["verbose"])
     return EXIT_CODES[result.verdict]
 
 
@@ -215,7 +219,10 @@ def shrink(
     shared.refuse(["runs_application"], "use it with a run in virtual time")
     with Progress() as watch:
         shrunk = shrink_run(run_dir, store, rule, budget / 1_000_000, shrink_output.progress_callback(watch), jobs)
-    output.print_json(shrunk.to_data()) if as_json else shrink_output.print_shrunk(shrunk, options["verbose"])
+    if as_json:
+        output.print_json(shrunk.to_data())
+    else:
+        shrink_output.print_shrunk(shrunk, options["verbose"])
     output.warn_unstored([shrunk.unstored])
     return EXIT_VALID
 

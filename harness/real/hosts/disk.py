@@ -76,7 +76,10 @@ class Disk:
 
     def _clear(self) -> None:
         for entry in self.folder.iterdir():
-            shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+            if entry.is_dir():
+                shutil.rmtree(entry)
+            else:
+                entry.unlink()
 
     def _resize(self, room: str) -> None:
         linux.mount("tmpfs", str(self.folder), linux.REMOUNT, room)

@@ -1,4 +1,9 @@
-"""The course of one run on real servers: from the start of the servers to the stored verdict."""
+"""The course of one run on real servers: from the start of the servers to the stored verdict.
+
+A `Target` supplies what is special to the system under test, and a `Request` what the user asked for. `real_run`
+makes the sandbox (the hosts and their network), generates the faults unless a schedule gives them, starts the servers,
+runs the clients, cleans up, checks the history and stores it.
+"""
 
 import shlex
 from collections.abc import Callable, Iterator, Sequence

@@ -1,4 +1,9 @@
-"""One run on real servers: clients work while faults are injected, the cluster recovers, and the history is checked."""
+"""One run on real servers: clients work while faults are injected, the cluster recovers, and the history is checked.
+
+Three parts run side by side: the clients, an observer that polls the servers' state, and the nemesis, which injects
+the faults from callbacks of the cluster's clock. The heal ends all faults, and begins the recovery period. A gap, as
+`give_up` records one, is a reason why the run cannot be called valid.
+"""
 
 import sys
 import threading

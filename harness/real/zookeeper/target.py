@@ -1,4 +1,8 @@
-"""A run on a ZooKeeper ensemble: its servers, clients, schedule and header."""
+"""A run on a ZooKeeper ensemble: its servers, clients, schedule and header.
+
+A target tells the code that all real runs share what is special to one kind of system. This one borrows the fault
+generator of Kafka's runs, and aims its faults at the leader and the followers of the ensemble.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,4 +1,10 @@
-"""The state of the thing that broke, at the steps to a violation: logs, group members, transactions or controllers."""
+"""The state of the thing that broke, at the steps to a violation: logs, group members, transactions or controllers.
+
+A panel is a picture or a table of the HTML report. The steps are the events that the explanation lists as leading to
+the violation. A contrary step is one in which a node acted against the cluster's true state. The subject has the
+partitions, groups and nodes that the violation is about. A moment is the position in the history at which a panel
+shows the state for one step, and `past` gives that state.
+"""
 
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence

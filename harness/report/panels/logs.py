@@ -1,5 +1,8 @@
 """The replicas' logs of one partition side by side, at the decisive moments.
 
+A moment is a position in the history: that of the violation, or of a step that led to it. `past` gives the state
+there. A contrary step is one in which a node acted against the cluster's true state. Each card shows one moment.
+
 All moments share their columns. A column is a range of offsets in which no log changes its epoch or ends.
 """
 

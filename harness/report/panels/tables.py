@@ -1,4 +1,8 @@
-"""Tables with a column for each moment: who owned what in a group, a transaction's state, and who led which epoch."""
+"""Tables with a column for each moment: who owned what in a group, a transaction's state, and who led which epoch.
+
+They are part of the HTML report. A moment is a position in the history: that of the violation, or of a step that led
+to it. `past` gives the state there. A table sets what each node believed beside what held, and marks wrong beliefs.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Sequence

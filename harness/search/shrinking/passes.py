@@ -1,4 +1,9 @@
-"""The shrinking passes. Each makes one aspect of a failing run smaller or simpler. They repeat until none helps."""
+"""The shrinking passes. Each makes one aspect of a failing run smaller or simpler. They repeat until none helps.
+
+A pass proposes changed fields of the run's spec. `shrinker.accepts` runs the changed spec, and keeps it as
+`shrinker.spec` if it still breaks the same rule. `minimise` finds a short sublist that is still accepted. A record is a
+fault or an operation, as a dict.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -1,4 +1,9 @@
-"""Read operations against their declaration. Every workload passes through here before a client gets it."""
+"""Read operations against their declaration. Every workload passes through here before a client gets it.
+
+An operation is a dict with its kind in `f`, a time and a client. `KINDS` declares the fields that each kind needs or
+may have. An operation is `asked` if the user wrote it, so that the run must show it, and `quiet` if Fencepost added it
+as load or as a test of a service after the faults. The header tells the checkers what the workload was to do.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
@@ -156,4 +161,7 @@ def _purposes(operation: Mapping[str, Any]) -> list[str]:
     if "output" in operation:
         return [PIPELINE]
     sends = any(step[0] == "send" for step in operation.get("steps", ()))
-    return [*[SEND] * sends, *([COMMIT] if operation.get("end", "commit") == "commit" else [])]
+    purposes = [SEND] if sends else []
+    if operation.get("end", "commit") == "commit":
+        purposes.append(COMMIT)
+    return purposes

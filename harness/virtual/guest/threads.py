@@ -40,7 +40,10 @@ class Lock:
             while me in self._waiting and (end_us is None or scheduler.now_us < end_us):
                 scheduler.block(end_us)
         except BaseException:  # from a signal's handler
-            self._waiting.remove(me) if me in self._waiting else self.release()
+            if me in self._waiting:
+                self._waiting.remove(me)
+            else:
+                self.release()
             raise
         if me in self._waiting:
             self._waiting.remove(me)

@@ -1,4 +1,9 @@
-"""Notices changes of the objects whose state cannot be written, such as iterators and native objects."""
+"""Notices changes of the objects whose state cannot be written, such as iterators and native objects.
+
+An application in virtual time runs in a forked process, and its changes to the test's objects are copied back
+afterwards. That is impossible for these objects, so a change must at least be reported. `state_of` takes a fingerprint
+before the run, and `has_changed` compares it afterwards. The inventory has the objects that existed at the start.
+"""
 
 import contextlib
 import gc

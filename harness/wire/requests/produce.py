@@ -265,7 +265,10 @@ def _with_timestamps(call: Call, topic: str, batch: bytes, records: list[ClientR
 
 def _respond(call: Call, responses: dict[Named, Any], sent: dict[Named, Message], requests: dict[Named, Any]) -> None:
     if call.request.acks == 0:
-        call.hang_up() if any(response.error for response in responses.values()) else call.end()
+        if any(response.error for response in responses.values()):
+            call.hang_up()
+        else:
+            call.end()
         return
     endpoints: dict[int, Values] = {}
     outcomes: dict[str, Outcome] = {}

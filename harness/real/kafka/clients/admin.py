@@ -1,4 +1,8 @@
-"""An application's admin operations: topics, settings, ACLs, elections, reassignments and committed offsets."""
+"""An application's admin operations: topics, settings, ACLs, elections, reassignments and committed offsets.
+
+An operation is a dict of the workload: `f` names it, and `key` is its topic, partition or resource. Each method sends
+one request through kafka-python, and returns the fields that the history records for its result.
+"""
 
 import re
 from collections.abc import Callable

@@ -1,4 +1,8 @@
-"""An application's consumer: a group member that subscribes, polls and commits."""
+"""An application's consumer: a group member that subscribes, polls and commits.
+
+It uses kafka-python. An operation is a dict of the workload, and each method returns what the history records of
+its result. A failure is a `RequestFailed`, which is `in_doubt` if the operation may still have taken effect.
+"""
 
 import struct
 import time

@@ -1,4 +1,10 @@
-"""All clients of a run on real Kafka, and the operations that they get."""
+"""All clients of a run on real Kafka, and the operations that they get.
+
+A run has a warm-up, a period of faults that ends with the heal, a quiet period, and final reads. `WorkloadPlan`
+generates each client's operations from the seed, as dicts with a time. The load is extra writes at a fixed rate, which
+have `sizes`. `KafkaClients` runs the operations in threads. At the operation `BARRIER`, each client waits for all
+others, so that nobody still writes during the final reads.
+"""
 
 import threading
 from collections.abc import Callable, Mapping

@@ -1,4 +1,9 @@
-"""An application's producers. They send the records of one operation, and wait for all responses."""
+"""An application's producers. They send the records of one operation, and wait for all responses.
+
+An operation is a dict of the workload. Those of the load, the extra traffic that keeps the brokers busy, have several
+padded records, and are sent through librdkafka if they can be, so that several batches are in flight. All others use
+kafka-python. A failure is a `RequestFailed`, which is `in_doubt` if a record may have been written all the same.
+"""
 
 import threading
 import time

@@ -1,4 +1,8 @@
-"""A KRaft cluster that Fencepost starts. Each node is a process on its own host."""
+"""A KRaft cluster that Fencepost starts. Each node is a process on its own host.
+
+A host is a node's folder and address on this machine, and the sandbox holds all hosts of a run. This module writes
+the servers' files and gives their commands. The base class starts the processes and injects the faults.
+"""
 
 import re
 import shutil

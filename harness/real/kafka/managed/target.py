@@ -1,4 +1,8 @@
-"""A run on a Kafka cluster that Fencepost starts: its servers, clients, schedule and header."""
+"""A run on a Kafka cluster that Fencepost starts: its servers, clients, schedule and header.
+
+A target tells the code that all real runs share what is special to one kind of system: how to make its cluster and
+its clients, which faults to generate, and what to write into the history's header.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

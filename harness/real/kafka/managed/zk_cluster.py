@@ -1,4 +1,8 @@
-"""A Kafka cluster in ZooKeeper mode (up to 3.9) that Fencepost starts."""
+"""A Kafka cluster in ZooKeeper mode (up to 3.9) that Fencepost starts.
+
+It adds a ZooKeeper ensemble to the brokers of its base class. The history gets the controller from the znode
+/controller, which is polled, and the committed metadata from the ensemble's transaction logs at the end.
+"""
 
 import json
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,9 @@
-"""The base class of real Kafka clusters, whose roles are observed from outside, and the client for admin faults."""
+"""The base class of real Kafka clusters, whose roles are observed from outside, and the client for admin faults.
+
+A fault names its victim by a role, such as the leader of a partition. Real brokers report nothing by themselves, so
+an `Observer` polls their metadata, and `ObservedCluster` answers from what it saw last. An admin fault is an
+operator's request, such as a reassignment.
+"""
 
 import queue
 import threading

@@ -1,4 +1,9 @@
-"""What a scenario's script works with: clients, faults, and waits for the cluster's state."""
+"""What a scenario's script works with: clients, faults, and waits for the cluster's state.
+
+A scenario is a fixed series of steps that shows one known flaw on real Kafka. Its script is a function that takes a
+`Stage`. Its control is the same script without the decisive step, and must pass. The nemesis is the thread that
+injects faults: the script hands each fault to it and waits.
+"""
 
 import threading
 import time

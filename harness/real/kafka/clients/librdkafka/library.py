@@ -1,4 +1,8 @@
-"""Translates a run's settings into librdkafka's, and its errors into Kafka's names."""
+"""Translates a run's settings into librdkafka's, and its errors into Kafka's names.
+
+The settings come from a `Connector`, which holds the brokers' addresses, the security settings, the timeouts, and the
+properties that the user gave (`own_producer`, `own_consumer`).
+"""
 
 import logging
 import ssl

@@ -1,4 +1,8 @@
-"""A group member that records its rebalances, with either group protocol."""
+"""A group member that records its rebalances, with either group protocol.
+
+It uses librdkafka. An operation is a dict of the workload, and each method returns what the history records of its
+result. A failure is a `RequestFailed`, which is `in_doubt` if the operation may still have taken effect.
+"""
 
 import time
 from collections.abc import Callable

@@ -212,7 +212,10 @@ class Transactions:
     def restart(self, leaves: bool) -> None:
         """End the producer and the consumer. The next consumer begins at the committed offsets."""
         self.close()
-        self.member.close() if leaves else self.member.crash()
+        if leaves:
+            self.member.close()
+        else:
+            self.member.crash()
 
     def close(self) -> None:
         """Drop the producer and the records that it has not sent. An open transaction stays open."""
