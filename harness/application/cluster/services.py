@@ -24,6 +24,7 @@ from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.wire.requests.missing_groups import missing_features
 from fencepost.harness.wire.server import WireServer
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import InputError
@@ -231,7 +232,7 @@ class RunningServices:
         while (left_s := deadline_s - self._server.monotonic_s()) > 0:
             if active := self._active():
                 active[0].wait(min(WATCH_S, left_s))
-            if not self._active():
+            if not self._active() or self._lacks_feature():
                 return False
             status = self._progress.status()
             self._watch.at(0, words if words and status.is_back else status.words)
@@ -244,6 +245,11 @@ class RunningServices:
             self._started[0][1].failures.append(late)
             self._course.stuck = self._progress.status().behind
         return False
+
+    def _lacks_feature(self) -> bool:
+        """Whether a client needs what the cluster does not have. It would wait until the timeout."""
+        with self._server.locked() as execution:
+            return bool(missing_features(execution.gateway.application_requests()))
 
     def _active(self) -> list[Supervisor]:
         """Return the supervisors of the services that go on. One failure ends the run."""

@@ -13,19 +13,20 @@ from fencepost.harness.wire.requests import APIS
 from fencepost.harness.wire.requests.missing_groups import FEATURES, missing_features
 from fencepost.harness.wire.spec import wire_spec
 
-#: It writes a record, and then polls a share group if its argument says so. It ends well in any case.
+#: It writes a record, and then polls a share group if its argument says so. It ends well, or else hangs.
 PROGRAM = """
-import contextlib, os, sys
+import contextlib, os, sys, time
 import confluent_kafka
 base = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0}
 producer = confluent_kafka.Producer({**base, "enable.idempotence": True})
 producer.produce("orders", "order")
 producer.flush()
-if sys.argv[1] == "share":
+if sys.argv[1] != "none":
     consumer = confluent_kafka.ShareConsumer({**base, "group.id": "workers"})
     consumer.subscribe(["orders"])
     with contextlib.suppress(confluent_kafka.KafkaException):
         consumer.poll(60)
+    time.sleep(3600 if sys.argv[1] == "hanging" else 0)
     os._exit(0)
 """
 
@@ -48,6 +49,7 @@ def test_each_request_is_offered_refused_and_noticed(mode: str) -> None:
     [
         ("share", (), 2),
         ("share", ("--verify", "false"), 2),
+        ("hanging", ("--timeout", "1h"), 2),
         ("none", (), 0),
         ("none", ("--verify", "false"), 1),
     ],
@@ -71,6 +73,6 @@ def test_other_work_does_not_decide_the_verdict(
         return status, ["needs share groups" in gap["message"] for gap in data["gaps"]], data.get("run_directory")
 
     *result, stored = verdict("exec", "--json", *options, "--", sys.executable, "-c", PROGRAM, consumer)
-    assert result == [code, [True] if consumer == "share" else []]
+    assert result == [code, [] if consumer == "none" else [True]]
     if consumer == "share":
         assert list(verdict("check", stored, "--json")[:2]) == result
