@@ -1,4 +1,8 @@
-"""Print the verdict of a run, as text or as JSON."""
+"""Print the verdict of a run, as text or as JSON.
+
+`data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen, each with a rank, by which
+the screen drops rows if room is short. The `print_` functions print at once.
+"""
 
 import shlex
 from collections import Counter

@@ -1,4 +1,8 @@
-"""`LiveCluster` in virtual time: the same faults, checks and verdict, with the application inside the simulation."""
+"""`LiveCluster` in virtual time: the same faults, checks and verdict, with the application inside the simulation.
+
+The application's Python processes get a simulated clock and network, and run in turn with the cluster, so a run
+repeats exactly. What needs a real port or real time is refused here.
+"""
 
 import contextlib
 from collections.abc import Sequence

@@ -1,4 +1,8 @@
-"""Runs a coroutine of a test as an instance of the application: in a fork of the test's process."""
+"""Runs a coroutine of a test as an instance of the application: in a fork of the test's process.
+
+The fork joins the simulation, which replaces its clock and network. It reports to the test's process how the coroutine
+has ended, and what it has changed in the test's objects.
+"""
 
 import asyncio
 import contextlib

@@ -1,4 +1,9 @@
-"""One process of the application, as the host sees it."""
+"""One process of the application, as the host sees it.
+
+The host is the process that simulates the cluster. In virtual time the two take turns: in a step, the host sends one
+message through the channel, a socket, and reads messages until the process waits again. A step that never ends is
+stopped with SIGSYS, upon which the process writes its stack to a file.
+"""
 
 import contextlib
 import os

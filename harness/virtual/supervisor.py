@@ -1,4 +1,8 @@
-"""Looks after the instances of an application in virtual time. What a fault does to them is as in real time."""
+"""Looks after the instances of an application in virtual time. What a fault does to them is as in real time.
+
+The base class decides when an instance is started, signalled and restarted. This one carries that out with guests:
+processes that run only when the `VirtualServer` gives them a turn. It also collects their output and their messages.
+"""
 
 import subprocess
 from collections import deque

@@ -1,4 +1,9 @@
-"""Turns the plan of an application into one in virtual time."""
+"""Turns the plan of an application into one in virtual time.
+
+A plan says how to run the application, and its `time` makes the cluster for each run. In virtual time the application's
+Python processes get a simulated clock and network, so a run repeats exactly. A setup still runs in real time, and what
+it has left is copied into the run. A fork server is a process that has imported the libraries, to start instances fast.
+"""
 
 import os
 import secrets

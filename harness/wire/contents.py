@@ -1,5 +1,8 @@
 """Records what the application's checkers need to know about its records.
 
+After the run, each batch that was sent gets an event `app-records` with the hashes of its records, and each partition
+an event `app-log` with the batches that it holds. An id is the part of a record that relates an output to its input.
+
 The history gets keyed hashes, never a record. The hash key is stored only in the recording.
 """
 

@@ -1,5 +1,8 @@
 """Accounts for every record that Fencepost's own clients had acknowledged, and for every record that they read.
 
+A final read is a client's read of a whole partition at the end of the run. The claim is the statement that no
+acknowledged record is lost. While it is open, the run is not valid. `reader` has the clients' operations.
+
 An acknowledged record is in a final read, or it is lost, or the history shows why no client could read it. Example: the
 final read of orders-0 is empty, although the leader's high watermark was past "p1-7". Nothing accounts for that record,
 so the claim stays open. If a partition is read at both isolation levels, one read does not make up for the other.

@@ -1,4 +1,9 @@
-"""`advise --patch` and `--reassignment`: a file for another tool on standard output, and the rest on standard error."""
+"""`advise --patch` and `--reassignment`: a file for another tool on standard output, and the rest on standard error.
+
+The answer of `advise` has the needed changes twice. An edit is a change of one setting, which may have to be made by
+hand. The splices are the pieces of text to replace in the user's files, and give the diff. A slot is the place in a
+file where a new setting can go.
+"""
 
 import json
 import textwrap

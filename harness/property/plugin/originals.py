@@ -1,4 +1,8 @@
-"""The functions and classes of the modules that tests often patch, from before any `conftest.py` is loaded."""
+"""The functions and classes of the modules that tests often patch, from before any `conftest.py` is loaded.
+
+A comparison with them shows what a test has patched, such as `time.time`. `virtual_cluster` lifts those patches while
+the simulation runs, which needs the real functions.
+"""
 
 import builtins
 import os

@@ -1,4 +1,8 @@
-"""The connections to the simulated brokers, and the names that the process may resolve."""
+"""The connections to the simulated brokers, and the names that the process may resolve.
+
+This runs inside the application's process. A connection is an asyncio transport without a socket: its bytes travel as
+messages to the host, which is the process that simulates the cluster.
+"""
 
 import asyncio
 import re

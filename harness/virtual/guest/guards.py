@@ -1,4 +1,9 @@
-"""Notices what cannot be simulated, before it has any effect. `native` does the same for code that is not Python."""
+"""Notices what cannot be simulated, before it has any effect. `native` does the same for code that is not Python.
+
+This runs inside the application's process in virtual time. Real connections, child processes, real waits and signal
+timers would escape the simulation, so they end the run with a message. A write to a file outside the run's directory is
+only reported, because several runs at once would share that file.
+"""
 
 import os
 import select

@@ -1,4 +1,9 @@
-"""Puts a process into the simulation."""
+"""Puts a process into the simulation.
+
+This runs inside the application's Python, before its program. `install` replaces what would differ between runs.
+`attach` connects to the host, the process that simulates the cluster, through a socket called the channel. A fork
+server does the first step once, and forks for each start of the application, which is faster.
+"""
 
 import asyncio
 import atexit

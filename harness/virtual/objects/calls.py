@@ -1,4 +1,8 @@
-"""Records the calls of mocks and the records of `caplog` in a fork, as actions that the test's process repeats."""
+"""Records the calls of mocks and the records of `caplog` in a fork, as actions that the test's process repeats.
+
+A test's coroutine runs in a fork, so the test's own mocks would never see its calls. After the repetition, an assertion
+such as `assert_called_once` works in the test.
+"""
 
 import contextlib
 import copy

@@ -1,4 +1,9 @@
-"""Lists the objects that a test and its coroutine may both reach."""
+"""Lists the objects that a test and its coroutine may both reach.
+
+The coroutine runs in a fork, and only its changes to the listed objects are copied back to the test. The search starts
+at the test's variables, fixtures, mocks and modules, and follows references. A part is one way to read and write an
+object's state, such as its attributes or its items. "Own" modules are the user's, as opposed to libraries.
+"""
 
 import gc
 import io

@@ -1,4 +1,10 @@
-"""In the test's process: applies what the processes of a run have changed."""
+"""In the test's process: applies what the processes of a run have changed.
+
+Each instance of a test's coroutine ran in a fork, and has sent a report of its changes to the objects of the inventory.
+A part is one way to read and write an object's state: `Items` for a sequence, `Entries` for keys or attributes.
+Appended items are merged by their virtual time. Changes that conflict or cannot be copied leave an `Unavailable` in
+place of the value, which fails the test when it is used.
+"""
 
 import random
 import sqlite3

@@ -1,4 +1,9 @@
-"""In a fork: finds what the coroutine has changed, and sends that before the process ends."""
+"""In a fork: finds what the coroutine has changed, and sends that before the process ends.
+
+The inventory lists the objects that the test can reach. A part is one way to read an object's state: `Items` for a
+sequence, `Entries` for keys or attributes. The recorder reads all parts at the start, and compares them at the end. An
+opaque object has state that no part covers, so its change can only be noticed.
+"""
 
 import itertools
 import operator

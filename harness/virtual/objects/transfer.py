@@ -1,4 +1,8 @@
-"""Pickles values between a fork and the test. An object that both have is sent as a reference."""
+"""Pickles values between a fork and the test. An object that both have is sent as a reference.
+
+The test's coroutine runs in the fork. The inventory lists the objects that existed before it, by their `id`, which is
+the same in both processes. A value that cannot be pickled arrives as an `Unavailable`.
+"""
 
 import functools
 import io

@@ -1,4 +1,8 @@
-"""The error that a `fail` fault gives a request, and the checks of such a fault's fields."""
+"""The error that a `fail` fault gives a request, and the checks of such a fault's fields.
+
+Such a fault answers a real client's request with an error of the user's choice. Each API declares the errors that Kafka
+gives `before` a request has had its effect, and those that it can give `after`.
+"""
 
 from typing import Any
 

@@ -1,4 +1,8 @@
-"""Which requests a connection may send in each state of its login (SaslServerAuthenticator, KIP-368)."""
+"""Which requests a connection may send in each state of its login (SaslServerAuthenticator, KIP-368).
+
+A call is one request at a simulated broker. A login has the steps ApiVersions, SaslHandshake and SaslAuthenticate, and
+is then done. The fault `ExpireLogin` shortens its lifetime; `meet` notes that the fault has had an effect.
+"""
 
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.shared import Step

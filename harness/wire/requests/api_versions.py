@@ -1,5 +1,8 @@
 """ApiVersions (18) and UpdateFeatures (57).
 
+A call is one request at a simulated broker. The versions and features are those of the release that the cluster
+behaves as.
+
 Like Kafka, a broker closes the connection after any other request or version, except for a newer ApiVersions.
 """
 

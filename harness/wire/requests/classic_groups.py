@@ -1,4 +1,9 @@
-"""JoinGroup (11), Heartbeat (12), LeaveGroup (13) and SyncGroup (14): the classic group protocol."""
+"""JoinGroup (11), Heartbeat (12), LeaveGroup (13) and SyncGroup (14): the classic group protocol.
+
+A call is one request at a simulated broker. Each handler translates it for the model's group coordinator, and
+`call.ask` passes the response to a `_respond` function. In `@api`, `records` lists the operations that the history
+gets, and `errors` those that a fault may inject. A response field that begins with `_` serves only the history.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any

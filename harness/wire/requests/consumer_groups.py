@@ -1,4 +1,9 @@
-"""ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69): the consumer group protocol (KIP-848)."""
+"""ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69): the consumer group protocol (KIP-848).
+
+A call is one request at a simulated broker. Each handler translates it for the model's group coordinator, whose topic
+ids have the form `name@...`, and `call.ask` passes the response to a `_respond` function. In `@api`, `records` lists
+the operations that the history gets, and `errors` those that a fault may inject.
+"""
 
 from collections.abc import Iterator
 

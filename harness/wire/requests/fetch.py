@@ -1,5 +1,9 @@
 """Fetch (1) by a consumer. Source: KafkaApis.handleFetchRequest, ReplicaManager.fetchMessages, DelayedFetch.
 
+A call is one request at a simulated broker. In `@api`, `records` lists the operations that the history gets; response
+fields that begin with `_` serve only those. `errors` lists what a fault may inject, and `_as_sent` adapts such an error
+to the request. A fetch session (KIP-227) remembers a consumer's partitions, so that later fetches name only changes.
+
 Not modelled: fetching from followers. The records of internal topics are the model's own, written as text.
 """
 

@@ -1,4 +1,8 @@
-"""DescribeGroups (15), ListGroups (16) and DeleteGroups (42)."""
+"""DescribeGroups (15), ListGroups (16) and DeleteGroups (42).
+
+A call is one request at a simulated broker. Each handler asks the model's group coordinator with `call.ask_all` or
+`call.ask_now`, and translates its responses. `records` lists what the history gets of a request.
+"""
 
 from fencepost.harness.wire.broker.api import Change, api
 from fencepost.harness.wire.broker.call import Call

@@ -1,4 +1,9 @@
-"""ListOffsets (2), OffsetForLeaderEpoch (23) and DeleteRecords (21). Every offset is local: no tiered storage."""
+"""ListOffsets (2), OffsetForLeaderEpoch (23) and DeleteRecords (21). Every offset is local: no tiered storage.
+
+A call is one request at a simulated broker, which the handler translates for the model's replicas. `Named` is a
+partition as the client named it. In `@api`, `errors` lists what a fault may inject, and `_as_sent` leaves out an error
+that Kafka could not give this request.
+"""
 
 from collections import Counter
 from dataclasses import replace

@@ -1,4 +1,8 @@
-"""Metadata (3), FindCoordinator (10), DescribeCluster (60) and DescribeTopicPartitions (75): where things are."""
+"""Metadata (3), FindCoordinator (10), DescribeCluster (60) and DescribeTopicPartitions (75): where things are.
+
+A call is one request at a simulated broker, and `call.image` is that broker's copy of the metadata. A fault can make it
+answer from an older image, or inject one of the `errors` that `@api` lists. `meet` notes that it has had an effect.
+"""
 
 from typing import Any
 

@@ -1,4 +1,9 @@
-"""OffsetCommit (8), OffsetFetch (9) and OffsetDelete (47)."""
+"""OffsetCommit (8), OffsetFetch (9) and OffsetDelete (47).
+
+A call is one request at a simulated broker, which the handler translates for the model's group coordinator. `Named` is
+a partition as the client named it. In `@api`, `records` lists the operations that the history gets, and `errors` those
+that a fault may inject, before or after the request's effect. `_as_sent` adapts such an error to the request.
+"""
 
 from collections.abc import Iterator
 from typing import Any

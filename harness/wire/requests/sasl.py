@@ -1,4 +1,8 @@
-"""SaslHandshake (17) and SaslAuthenticate (36). The vault has checked each token, and left its outcome in its place."""
+"""SaslHandshake (17) and SaslAuthenticate (36). The vault has checked each token, and left its outcome in its place.
+
+The vault holds the passwords, outside the simulation, so that no recording has one. A call is one request at a
+simulated broker, and `login` the state of its connection's login.
+"""
 
 from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call

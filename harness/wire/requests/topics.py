@@ -1,4 +1,9 @@
-"""CreateTopics (19), DeleteTopics (20) and CreatePartitions (37), and topics that are created on first use."""
+"""CreateTopics (19), DeleteTopics (20) and CreatePartitions (37), and topics that are created on first use.
+
+A call is one request at a simulated broker. For each topic, the handler either gives a `Refusal` by itself or sends an
+admin request to the model. It responds once its broker's metadata has the change. A `Change` says how the history
+records such a request.
+"""
 
 from collections import Counter
 from collections.abc import Sequence

@@ -1,4 +1,8 @@
-"""DescribeProducers (61), DescribeTransactions (65) and ListTransactions (66), from the broker's memory (KIP-664)."""
+"""DescribeProducers (61), DescribeTransactions (65) and ListTransactions (66), from the broker's memory (KIP-664).
+
+A call is one request at a simulated broker. The handlers only read the model's state: the producers that a replica's
+log knows, and the transactions of the broker's coordinator. `call.may` asks the authorizer.
+"""
 
 from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
