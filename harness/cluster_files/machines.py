@@ -1,8 +1,5 @@
 """Which nodes share a machine or a disk, and so fail together.
 
-The result is two facts: that the nodes have separate machines, and separate disks. The files show a fact, refute it,
-or leave it without a source. In a fact's sentence, `NODES` stands for the names of the sites.
-
 Two brokers, or two members of the quorum, must not share a machine. A broker may share one with a controller or a
 ZooKeeper server. Where the files put several nodes on one machine, `advise` cuts their power together, and wipes their
 disks together if they have only one. Kafka is taken to put as many replicas there as the racks allow.
@@ -103,6 +100,9 @@ def shared_machines(sites: Sequence[Site]) -> list[Machine]:
 
 def machine_facts(sites: Sequence[Site], otherwise: Callable[[Site], Fact | None]) -> list[Fact]:
     """Whether the nodes have separate machines and disks.
+
+    The files show such a fact, refute it, or leave it without a source. In its sentence, `NODES` stands for the names
+    of the sites.
 
     otherwise: what holds for nodes that no rule separates.
     """
