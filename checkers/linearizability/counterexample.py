@@ -1,4 +1,8 @@
-"""The counterexample of a part that is not linearizable, as data and as text."""
+"""The counterexample of a part that is not linearizable, as data and as text.
+
+A part is a set of operations that is checked on its own, usually those of one key. A configuration is a state of the
+object with the pending operations that have taken effect. An operation has crashed if it never returned.
+"""
 
 from collections.abc import Hashable
 from dataclasses import dataclass

@@ -1,4 +1,8 @@
-"""Which brokers hold a copy of each acknowledged record and committed offset."""
+"""Which brokers hold a copy of each acknowledged record and committed offset.
+
+`advise` needs this to tell a loss that no setting could prevent, because no copy was left, from one in which Kafka
+discarded the last copy.
+"""
 
 from fencepost.histories.event import OK, Event
 from fencepost.histories.vocabulary import CommitOffsets, LogAppend, Produce

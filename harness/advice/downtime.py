@@ -1,4 +1,8 @@
-"""How long to wait for a cluster, and how long its service was interrupted. Times are virtual microseconds."""
+"""How long to wait for a cluster, and how long its service was interrupted. Times are virtual microseconds.
+
+`advise` uses the limits to decide when a simulated failure has ended a service for good. An outage is an interval in
+which one service was missing: a leader, writes with acks=all, a coordinator or the controller.
+"""
 
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -1,4 +1,8 @@
-"""The clients of a scenario: their writes and commits, as the user's own would send them."""
+"""The clients of a scenario: their writes and commits, as the user's own would send them.
+
+A scenario is one failure that `advise` simulates step by step. The driver advances that simulation and hands operations
+to its clients. `copies` knows which records and commits were acknowledged, and `waits` has the time limits.
+"""
 
 from typing import Any
 

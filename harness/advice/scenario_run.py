@@ -1,4 +1,9 @@
-"""Finds the worst outcome of one scenario. It tries other seeds and orders of repair if a run was lucky."""
+"""Finds the worst outcome of one scenario. It tries other seeds and orders of repair if a run was lucky.
+
+A scenario is one enumerated failure of `advise`, such as the loss of two disks, with its repair. The layout is the
+small cluster that stands for the user's: only the nodes that matter for one partition. A scripted run injects the
+failure while clients write, and its outcome says what was lost and for how long service was down.
+"""
 
 import json
 import pickle

@@ -1,4 +1,8 @@
-"""The sentences for what the driver of a client library has printed."""
+"""The sentences for what the driver of a client library has printed.
+
+A driver is a small program that exercises the library under test, and prints a line for each call and result. Each line
+is an event of the history, and explanations show it in these words.
+"""
 
 from fencepost.harness.text.words import joined
 from fencepost.histories import vocabulary as lines

@@ -1,4 +1,10 @@
-"""A finished history for those who explain it: its timeline, and the words for its nodes and faults."""
+"""A finished history for those who explain it: its timeline, and the words for its nodes and faults.
+
+The timeline answers which events came before or after another, and what state a node or a partition had at any event.
+The module also sorts observations into routine and notable ones, and defines the `Remark` that explanations attach to
+an
+event.
+"""
 
 from collections.abc import Sequence
 from enum import Enum, auto

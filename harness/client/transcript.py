@@ -1,4 +1,8 @@
-"""Every request of the drivers with its response, in short. The history has only those that a rule needs."""
+"""Every request of the drivers with its response, in short. The history has only those that a rule needs.
+
+A driver is a small program that exercises the client library under test. The gateway, through which its requests enter
+the simulated cluster, calls the `Transcript` for each request and response, and when a connection ends.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -1,4 +1,8 @@
-"""`Description`, which every reader of a file form returns, and helpers to build it."""
+"""`Description`, which every reader of a file form returns, and helpers to build it.
+
+A form is a kind of file, such as a Compose file or Helm values. A `Property` is one setting with its origin, the file
+and line that state it. A fact is a statement about the deployment that settings do not show, such as durable storage.
+"""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,4 +1,8 @@
-"""The settings that a running broker reports to `kafka-configs` or to Fencepost, including the defaults."""
+"""The settings that a running broker reports to `kafka-configs` or to Fencepost, including the defaults.
+
+A broker reports hundreds of settings. Only those that can change a simulation or the result of `advise` are kept, as if
+a file had stated them: those that the model has, those that identify the node, and unmodelled ones that are a risk.
+"""
 
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -1,4 +1,7 @@
-"""Where the user's files take a new setting, and what the platform does not let the user change."""
+"""Where the user's files take a new setting, and what the platform does not let the user change.
+
+`advise --patch` needs this to add a setting that no file has yet. A slot is such a place, with the syntax of its file.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,4 +1,8 @@
-"""The settings that a container's start script makes with plain values. The script is not run."""
+"""The settings that a container's start script makes with plain values. The script is not run.
+
+Its text is searched for assignments of variables and of Kafka's properties. `HIDDEN` stands for a value that the text
+does not show. A property is deciding if the result of `advise` depends on it.
+"""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,4 +1,8 @@
-"""Gives each run of a `Plan` real brokers of its own."""
+"""Gives each run of a `Plan` real brokers of its own.
+
+A plan says how to run the user's application, and its `Time` makes the cluster of each run. This one starts real Kafka,
+and puts a relay before each broker, so that Fencepost still sees the clients' requests and can inject network faults.
+"""
 
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack

@@ -1,4 +1,8 @@
-"""The handle to the real servers, which run in the process of `keeper`."""
+"""The handle to the real servers, which run in the process of `keeper`.
+
+That process holds the servers' private network. It takes orders through a pipe, such as to kill a node, and hands out
+sockets that can reach the brokers.
+"""
 
 import socket
 import subprocess

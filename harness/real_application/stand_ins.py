@@ -1,4 +1,8 @@
-"""A simulated cluster whose servers only stand in for real ones. A fault hits the node here, and the real server."""
+"""A simulated cluster whose servers only stand in for real ones. A fault hits the node here, and the real server.
+
+With `--real-kafka`, the application connects to the stand-ins, which relay its requests. So the simulation's network
+and its fault injection serve real brokers too. A point is a named moment for which a fault can wait.
+"""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any

@@ -1,4 +1,8 @@
-"""Runs on real servers as the subject of a campaign."""
+"""Runs on real servers as the subject of a campaign.
+
+A campaign runs many seeds and combines their verdicts. Its subject tells it how to perform one run, and how long that
+can take. Here each seed is a job for a child process, which starts or contacts the servers.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,4 +1,8 @@
-"""Decides what the faults do to each call to a dependency, and records it. A replay needs no dependency."""
+"""Decides what the faults do to each call to a dependency, and records it. A replay needs no dependency.
+
+A dependency is a server outside Kafka, such as a database, which the application reaches through a proxy. The proxy
+asks here at each step: a connection, a call, or its answer. A point is a named moment for which a fault can wait.
+"""
 
 from typing import NamedTuple
 

@@ -1,4 +1,8 @@
-"""Generates faults of the protocol for a campaign against an application."""
+"""Generates faults of the protocol for a campaign against an application.
+
+Such a fault changes how a broker answers a real client: with an error, throttled, with stale metadata, or by ending a
+connection, a login or a fetch session. Only those are generated that the application's own requests can meet.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

@@ -1,4 +1,8 @@
-"""Attributes a finding to a known bug of a client library, whose signs the harness has seen in the requests."""
+"""Attributes a finding to a known bug of a client library, whose signs the harness has seen in the requests.
+
+The harness writes its suspects into the history's header. A finding, a `Damage`, is then blamed on the bug only if
+its rule, its groups or topics and its partitions all fit, and the history does not blame someone else.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

@@ -1,5 +1,7 @@
 """Checks that a record stays at its offset once a consumer has read it.
 
+The ledger is the checkers' shared record of every entry that a replica has written, and of which ones are committed.
+
 *ConsistentRead.* A record that a poll or a final read returns was below a high watermark. So every later leader must
 have it at that offset, and no consumer may read another record there. Example: a poll returns "p1-7" at offset 9 of
 orders-0 from a replaced leader. A later poll returns "p2-4" at offset 9 of the same topic id.

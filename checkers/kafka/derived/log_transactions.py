@@ -1,4 +1,8 @@
-"""The producers' batches and transactions in each replica's log, from a replay of its records and markers."""
+"""The producers' batches and transactions in each replica's log, from a replay of its records and markers.
+
+A broker derives its open and aborted transactions from its log. The checkers compute the same here, independently, to
+compare. A marker is the record that commits or aborts a producer's transaction in one partition.
+"""
 
 from dataclasses import dataclass, field
 

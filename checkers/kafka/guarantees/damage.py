@@ -1,4 +1,8 @@
-"""What the checks find, and who is at fault."""
+"""What the checks find, and who is at fault.
+
+The checks of the clients' guarantees return a `Damage` for each lost, repeated or skipped piece of work. The checker
+that called them decides whether it is a violation. A send is one batch that a producer wrote.
+"""
 
 from collections.abc import Sequence
 from enum import Enum

@@ -1,4 +1,8 @@
-"""The requests of the control port. docs/reference/control-port.md is generated from their docstrings."""
+"""The requests of the control port. docs/reference/control-port.md is generated from their docstrings.
+
+The control port is an HTTP server through which a test in any language injects faults into a running cluster, and reads
+its state and its verdict so far. A gap is a reason why the verdict cannot be VALID.
+"""
 
 import json
 import threading

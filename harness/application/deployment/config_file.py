@@ -1,4 +1,9 @@
-"""`fencepost.toml`: the options of `exec`, with named services and the templates of feeds."""
+"""`fencepost.toml`: the options of `exec`, with named services and the templates of feeds.
+
+The file is read into a `ConfigFile`, which holds only checked values. `describe` later makes the deployment of a run
+from its arguments. A service is one of the user's programs, a feed writes their input, and a dependency is a server
+outside Kafka that they call.
+"""
 
 import re
 from collections.abc import Mapping

@@ -1,4 +1,9 @@
-"""The input that Fencepost writes while an application runs: its rate, its templates and its samples."""
+"""The input that Fencepost writes while an application runs: its rate, its templates and its samples.
+
+A feed writes records to a topic, or sends HTTP requests to an endpoint. A sample is a line of the user's file, or of a
+command's output. A template makes a key or a value from a sample and the record's id, by which the checks later find
+the output that belongs to it.
+"""
 
 import math
 import re

@@ -1,4 +1,9 @@
-"""The shipped scenarios. Each waits for something that the application does, not for a time."""
+"""The shipped scenarios. Each waits for something that the application does, not for a time.
+
+A scenario is a named list of faults, such as `lost-ack`. Its first fault waits for a point: a step of the application,
+such as an acknowledged write. In a fault's target, `here` is the broker at which that step took place, `peer` the
+instance that took it, and `struck NAME` the node that an earlier fault has hit.
+"""
 
 from collections.abc import Callable, Sequence
 from itertools import pairwise

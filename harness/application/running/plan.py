@@ -1,4 +1,9 @@
-"""What the runs of an application share, and what one of them gets. It is plain data, for other processes."""
+"""What the runs of an application share, and what one of them gets. It is plain data, for other processes.
+
+A `Plan` is the same for all runs: the deployment, which describes the services, the cluster and the checks, and the
+function that performs a run. A `Run` has the seed and the faults of one. `Time` makes its cluster. A baseline is the
+output of a run without faults, and a scenario is a named fault that waits for a step of the application.
+"""
 
 import contextlib
 import json

@@ -1,4 +1,8 @@
-"""The smaller runs that are tried for a failure that repeats exactly, beside the removal of faults."""
+"""The smaller runs that are tried for a failure that repeats exactly, beside the removal of faults.
+
+They keep only the faults near the violation, or fewer instances of the application. Or they begin the faults earlier,
+or replace them by the error responses that they caused.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

@@ -1,4 +1,8 @@
-"""Lists the requests that each service has sent in a run, by kind, topic and group."""
+"""Lists the requests that each service has sent in a run, by kind, topic and group.
+
+A sweep then tries each of them with each error that Kafka can give it. The counts come from the tallies that the
+cluster keeps for each instance and kind of request.
+"""
 
 from collections.abc import Sequence
 from typing import Any, NamedTuple

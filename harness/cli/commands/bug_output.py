@@ -17,8 +17,6 @@ from fencepost.harness.text.words import joined, workers_words
 from fencepost.histories.plurals import count
 from fencepost.model.bugs.registry import KnownBug, guards_of
 
-#: The text for a bug that was not found, indexed by whether the search was interrupted.
-_NOT_FOUND = ("not found", "interrupted")
 _COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")
 _SIZES = ("faults", "operations", "nodes")
 
@@ -108,7 +106,7 @@ def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_j
         row = [
             one.bug.bug_id,
             one.mode,
-            one.rule or _NOT_FOUND[one.interrupted],
+            one.rule or ("interrupted" if one.interrupted else "not found"),
             str(one.runs),
             f"{one.cpu_seconds:.0f}",
         ]

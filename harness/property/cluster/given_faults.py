@@ -1,4 +1,8 @@
-"""Reads the faults that a test passes to a cluster, with the same rules as for a schedule file."""
+"""Reads the faults that a test passes to a cluster, with the same rules as for a schedule file.
+
+A fault that Hypothesis has generated may choose its target at random. It gets the number of its own random stream in
+`draws`, and need not be injected.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

@@ -1,4 +1,8 @@
-"""Gives a test the changes that its coroutine has made, and keeps the application's state from reaching other tests."""
+"""Gives a test the changes that its coroutine has made, and keeps the application's state from reaching other tests.
+
+The coroutine runs in a fork. Before it, the inventory lists the objects that the test can reach. After it, the fork's
+changes are applied to them. Those to the application's own modules are undone when the test or its example ends.
+"""
 
 import sys
 import warnings

@@ -1,4 +1,8 @@
-"""Random schedules for real servers. Faults are injected at fixed times, because real servers have no failpoints."""
+"""Random schedules for real servers. Faults are injected at fixed times, because real servers have no failpoints.
+
+A failpoint is a place in the model's code for which a fault can wait. An episode is a few faults that belong together,
+and `Swarm` is the simulation's generator of episodes.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,4 +1,7 @@
-"""Finds the handovers in a history: the moments at which a role or a membership passes on."""
+"""Finds the handovers in a history: the moments at which a role or a membership passes on.
+
+The branching search copies a run at such a moment, and adds faults that hit the nodes which take part in it.
+"""
 
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,4 +1,8 @@
-"""What the search learns from a run or a branch: its handovers, the moments around them, and its states."""
+"""What the search learns from a run or a branch: its handovers, the moments around them, and its states.
+
+A handover is a change of who holds a role, such as a new leader. A moment is a sent message or an observation for which
+a further fault can wait. The search prefers a branch, a copy of the run with further faults, that reaches rare states.
+"""
 
 from collections import Counter
 from dataclasses import dataclass

@@ -1,4 +1,8 @@
-"""Counts the requests of an application by instance, kind and subject, and keeps the last of each."""
+"""Counts the requests of an application by instance, kind and subject, and keeps the last of each.
+
+A subject is a topic, a group or a transactional id. The gateway, through which all requests of real clients enter the
+simulation, calls the `Census`. A sweep uses its tallies to choose the requests that it disturbs.
+"""
 
 from collections.abc import Mapping
 from typing import NamedTuple

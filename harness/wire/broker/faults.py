@@ -1,4 +1,9 @@
-"""The active faults of the protocol (`nemesis.kinds.protocol`), and the idle connections that brokers close."""
+"""The active faults of the protocol (`nemesis.kinds.protocol`), and the idle connections that brokers close.
+
+Such a fault changes how a broker treats real clients: it answers with an error, throttles, shows stale metadata or
+closes connections. A session is one client connection, and an image is a broker's copy of the metadata. `meet` notes
+that a fault has had an effect.
+"""
 
 from collections.abc import Iterable, Iterator
 

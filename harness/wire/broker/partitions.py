@@ -1,4 +1,8 @@
-"""The lists of topics and partitions that many requests and responses have."""
+"""The lists of topics and partitions that many requests and responses have.
+
+These are helpers for the handlers of real clients' requests. A call is one request at a simulated broker, and a
+`Refusal` is an error that the handler gives without asking the model.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple

@@ -1,4 +1,8 @@
-"""A client's identity in the history."""
+"""A client's identity in the history.
+
+As in Jepsen, a process has one operation at a time. One whose outcome is unknown (`info`) may still take effect later,
+so the client goes on under a new process id.
+"""
 
 from typing import Any
 

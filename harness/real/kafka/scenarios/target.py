@@ -1,4 +1,8 @@
-"""A run of a scenario: its cluster, its settings and its script."""
+"""A run of a scenario: its cluster, its settings and its script.
+
+A scenario shows one known flaw on real Kafka. Its script is a function that drives the clients and injects the faults
+step by step. The control is the same script without the decisive step, and must pass.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
