@@ -1,9 +1,9 @@
 """The logs of a partition and the committed metadata at one event.
 
+They are snapshots of `ReplicaState` and `MetadataView`, which the rules read. So a report shows what the rules saw.
+
 Those two change as the events are fed to them. Here `after` takes the snapshot before an event, and returns the one
 after it. No snapshot changes later, so the timeline can keep one for each event, and look back at any moment.
-
-They are snapshots of `ReplicaState` and `MetadataView`, which the rules read. So a report shows what the rules saw.
 """
 
 from collections.abc import Callable, Mapping, Sequence

@@ -1,8 +1,8 @@
 """Reads a stored run and writes its report, `report.html`, into its directory.
 
-A picture is the JSON data that the page draws for one run.
-
 If a failure was shrunk, both directories get a page that shows the shrunk run first and the original on demand.
+
+A picture is the JSON data that the page draws for one run.
 """
 
 import contextlib

@@ -1,4 +1,8 @@
-"""Background work of the host in virtual time, such as `--feed`. It has a thread, and runs only when it is resumed."""
+"""Background work of the host in virtual time, such as `--feed`. It has a thread, and runs only when it is resumed.
+
+The host is the process that simulates the cluster. Its main thread and this one take turns, so the work can wait in
+plain blocking code, and the run still repeats exactly.
+"""
 
 import threading
 from collections.abc import Callable

@@ -1,12 +1,12 @@
 """A counter.
 
-`effect` describes an operation to the search as three values: the state that it needs, the state after it, and what it
-does in any other state. An `add` needs no state, and is marked ADDED instead. The functions below the class turn the
-calls of a history into operations.
-
 add(2), add(-1), read() -> 1                    valid, starting from 0
 add(2), read() -> 1                             invalid: read 1 but the counter is at 2
 add-and-get(2) -> 2, get-and-add(1) -> 2        valid: the value after, and the value before
+
+`effect` describes an operation to the search as three values: the state that it needs, the state after it, and what it
+does in any other state. An `add` needs no state, and is marked ADDED instead. The functions below the class turn the
+calls of a history into operations.
 """
 
 from collections.abc import Hashable

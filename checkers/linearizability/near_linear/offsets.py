@@ -1,8 +1,5 @@
 """Checks append-only logs. The offset of each append gives its position in the linearization.
 
-`decide` returns None then, and the general search takes over. A `Ladder` collects what each operation proves about the
-log's length, and finds two whose real-time order contradicts that.
-
     append("a") -> 0 over [0, 10], read(0) -> None over [5, 20], read(0) -> "a" over [8, 9]      valid
     append("a") -> 0 over [0, 10], read(0) -> None over [11, 20]                                 invalid
 
@@ -12,6 +9,9 @@ value was read.
 
 The checker does not decide a history in which an append returned no offset and was never read. It also gives up if the
 verdict depends on which of several appends of one value is at an offset.
+
+`decide` returns None then, and the general search takes over. A `Ladder` collects what each operation proves about the
+log's length, and finds two whose real-time order contradicts that.
 """
 
 from collections.abc import Iterable

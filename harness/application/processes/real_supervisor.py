@@ -1,11 +1,11 @@
 """Looks after the instances of an application in real time.
 
+Each instance is a process group. It is killed, stopped and continued as a whole. On Linux, processes that have left
+their group are found by a variable in their environment.
+
 A signal may miss the real client, as when a launcher has started it in a container. So a `SurvivorWatch` for each
 instance looks whether the client's connections go on after a kill or during a pause. Such a fault counts as missed. For
 a container, the user can give commands that kill, pause and resume it (`controls`).
-
-Each instance is a process group. It is killed, stopped and continued as a whole. On Linux, processes that have left
-their group are found by a variable in their environment.
 """
 
 import contextlib

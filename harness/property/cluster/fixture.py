@@ -1,13 +1,13 @@
 """The object behind the pytest fixture `cluster`: it runs a simulated cluster, and asserts that no rule was broken.
 
-Under Hypothesis, one example may test nothing by chance, as when none of its generated faults could be injected. Such
-an example is *set aside* and passes. `defer` counts it, and `note_tested` counts the others; the test fails at its end
-if too many were set aside.
-
 A run that is not VALID is put into `context.unread` until the test looks at its verdict. So a test that forgets to
 assert still fails.
 
 A failing run is stored before the assertion is raised, so that the replay command in the message works.
+
+Under Hypothesis, one example may test nothing by chance, as when none of its generated faults could be injected. Such
+an example is *set aside* and passes. `defer` counts it, and `note_tested` counts the others; the test fails at its end
+if too many were set aside.
 """
 
 from collections.abc import Iterable, Mapping

@@ -1,4 +1,8 @@
-"""How many branches were tried, and how far they were checked."""
+"""How many branches were tried, and how far they were checked.
+
+A branch is a copy of a seed's run that goes on with further faults. It begins at a handover: a moment at which a role,
+such as that of a leader, passes on. Most branches are cut short, to save time.
+"""
 
 from collections import Counter
 from dataclasses import dataclass, field

@@ -1,9 +1,9 @@
 """DescribeAcls (29), CreateAcls (30) and DeleteAcls (31).
 
+The model has only the host `*`. It refuses other entries, because it could not enforce them.
+
 A call is one request at a simulated broker: `call.image` is that broker's metadata, and `call.may` asks its authorizer.
 Changes go to the model as admin requests. A `Refusal` is an error that the handler gives by itself.
-
-The model has only the host `*`. It refuses other entries, because it could not enforce them.
 """
 
 from typing import Any

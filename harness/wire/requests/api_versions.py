@@ -1,9 +1,9 @@
 """ApiVersions (18) and UpdateFeatures (57).
 
+Like Kafka, a broker closes the connection after any other request or version, except for a newer ApiVersions.
+
 A call is one request at a simulated broker. The versions and features are those of the release that the cluster
 behaves as.
-
-Like Kafka, a broker closes the connection after any other request or version, except for a newer ApiVersions.
 """
 
 from fencepost.harness.wire.broker.api import APIS, Api, api, request_frames

@@ -1,9 +1,9 @@
 """ElectLeaders (43), AlterPartitionReassignments (45), ListPartitionReassignments (46), and log directories (34, 35).
 
+The lists come from this broker's metadata and logs. Kafka's controller answers ListPartitionReassignments itself.
+
 A call is one request at a simulated broker. Changes go to the model as admin requests, one for each partition. `Named`
 is a partition as the client named it, and a `Refusal` is an error that the handler gives by itself.
-
-The lists come from this broker's metadata and logs. Kafka's controller answers ListPartitionReassignments itself.
 """
 
 from typing import Any
