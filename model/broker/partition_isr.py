@@ -144,6 +144,8 @@ class PartitionIsr(PartitionCore):
     def _take_answer(self, response: AlterPartitionResponse) -> None:
         if response.leader_epoch != self.leader_epoch or response.partition_epoch < self.partition_epoch:
             return
+        if self.has_missed_higher_minimum(response):
+            return  # The change stays pending until the metadata brings it, after the new minimum.
         self.pending = None
         self._manager.follower_fetches.note_change(self.name)  # a removed follower rejoins only by a new fetch
         self.isr = response.isr
@@ -151,6 +153,13 @@ class PartitionIsr(PartitionCore):
         self.observe_isr("answer")
         self._node.at_point("broker.isr-committed")
         self.on_isr_committed()
+
+    def has_missed_higher_minimum(self, response: AlterPartitionResponse) -> bool:
+        """Return whether the controller takes the new ISR to be below min.insync.replicas, and this leader does not.
+
+        The leader would commit without the eligible leader replicas. Kafka lacks this check (ELR-RAISED-MINIMUM).
+        """
+        return response.has_eligible_leaders and len(response.isr) >= self.effective_min_isr()
 
     def on_isr_committed(self) -> None:
         """Advance the high watermark, which no longer waits for the removed members (KAFKA-13091)."""

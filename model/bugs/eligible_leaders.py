@@ -5,13 +5,14 @@ The ELR bugs switch ELR on. Without ELR, the last member stays in the ISR whatev
 
 from typing import Any
 
+from fencepost.model.broker.partition import Partition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.metadata.records import PartitionChangeRecord
-from fencepost.model.protocol.controller import BrokerRegistrationRequest
+from fencepost.model.protocol.controller import AlterPartitionResponse, BrokerRegistrationRequest
 
 
 class AssumesCleanShutdown(ClusterControl):
@@ -45,6 +46,13 @@ class RemovedReplicaIsEligible(PartitionChangeBuilder):
 
     def stays_replica(self, replica: int) -> bool:
         return True
+
+
+class CommitsUnderOldMinimum(Partition):
+    """A leader takes its new ISR from the controller's response, even if it has not yet heard of a higher minimum."""
+
+    def has_missed_higher_minimum(self, response: AlterPartitionResponse) -> bool:
+        return False
 
 
 _ELR = (("eligible.leader.replicas.enable", "true"),)
@@ -88,6 +96,16 @@ BUGS: tuple[KnownBug, ...] = (
         "ClearElrRecord (KAFKA-16540); TopicDelta.replay and ReplicationControlManager.replay of 4.1",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
         (ClearsEligibleLeaders,),
+        kafka_config=_ELR,
+    ),
+    KnownBug(
+        "ELR-RAISED-MINIMUM",
+        "kraft",
+        "After min.insync.replicas is raised, the controller makes a replica that leaves the ISR eligible. The leader "
+        "has not yet applied the new value, and commits without that replica, which can then be elected.",
+        "PartitionChangeBuilder.maybePopulateTargetElr; Partition.maybeIncrementLeaderHW",
+        ("LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
+        (CommitsUnderOldMinimum,),
         kafka_config=_ELR,
     ),
     KnownBug(

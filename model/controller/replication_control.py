@@ -377,6 +377,7 @@ class ReplicationControl:
 
 
 def _current(partition: PartitionRegistration) -> AlterPartitionResponse:
+    has_eligible_leaders = bool(partition.eligible_leader_replicas)
     return AlterPartitionResponse(
-        None, partition.leader, partition.leader_epoch, partition.isr, partition.partition_epoch
+        None, partition.leader, partition.leader_epoch, partition.isr, partition.partition_epoch, has_eligible_leaders
     )

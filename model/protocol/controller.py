@@ -66,13 +66,17 @@ class AlterPartitionRequest:
 
 @dataclass(slots=True)
 class AlterPartitionResponse:
-    """The partition's state after the change, or the reason why the controller rejected it."""
+    """The partition's state after the change, or the reason why the controller rejected it.
+
+    has_eligible_leaders: the partition has eligible leader replicas. Kafka lacks this field (ELR-RAISED-MINIMUM).
+    """
 
     error: str | None
     leader_id: int = -1
     leader_epoch: int = -1
     isr: tuple[int, ...] = ()
     partition_epoch: int = -1
+    has_eligible_leaders: bool = False
 
 
 @dataclass(slots=True)
