@@ -235,6 +235,21 @@ def outdating(context: Context, messages: Sequence[Moment]) -> list[Fault]:
     return _with_sequel(context, [hold, *_replace_node(later, _soon(later), target)], sometimes(_SEQUEL, 1, 4))
 
 
+def interruption(context: Context, messages: Sequence[Moment], roles: tuple[str, str]) -> list[Fault]:
+    """Break an exchange between two nodes that stay healthy, so that one does not know whether the other has acted.
+
+    The message is lost with its connection. Or the two are cut off from each other until a timeout has expired.
+    roles: those of the messages' sender and receiver, as in the field `others`.
+    """
+    rng, message = context.rng, context.rng.choice(messages)
+    trigger = _trigger(context, Scene(message.time_us, (message.node,), messages), message)
+    # A node depends on all of its upstream. Cut off from only one of them, it would just use another.
+    target, others = (PEER, roles[0]) if roles[0] == context.group.upstream else (HERE, roles[1])
+    name = rng.choice(("reset", "cut-roles"))
+    fault = replace(fault_of(context, name, trigger, target, _until_replaced_us(context)), others=others)
+    return _with_sequel(context, [fault], sometimes(_SEQUEL, 1, 4))
+
+
 def provocation(context: Context) -> list[Fault]:
     """Make the group's leader hand over, often while it applies a change, and disturb that handover."""
     change = steps.request(context) if context.rng.chance(1, 2) else []

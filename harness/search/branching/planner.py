@@ -13,7 +13,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import SENT
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.generators.continuations import Moment, Scene, continuation, outdating, provocation
+from fencepost.nemesis.generators.continuations import Moment, Scene, continuation, interruption, outdating, provocation
 from fencepost.nemesis.generators.generator import Context
 from fencepost.nemesis.generators.selection import further_kinds, only_kinds
 from fencepost.nemesis.generators.swarm import by_effect
@@ -25,8 +25,8 @@ _LEAST_US = 30_000
 _LEAST_SETTLE_US = 400_000
 #: How often faults are generated for a branch, until some are of the kinds that `--faults` allows.
 _ATTEMPTS = 16
-#: This share of the branches causes a handover while a message is in flight.
-_OUTDATING_PERCENT = 35
+#: These shares of the branches cause a handover while a message is in flight, and break an exchange of messages.
+_OUTDATING_PERCENT, _INTERRUPTING_PERCENT = 35, 15
 #: The handovers that a branch can cause if the run has none of that kind.
 _PROVOKED = (
     HandoverKind.QUORUM_LEADER,
@@ -78,9 +78,7 @@ class Planner:
                 self._handovers.setdefault(handover.kind, [])
         if not self._handovers or trace.from_us < timing.begin_us:
             self._handovers.setdefault(HandoverKind.PARTITION_LEADER, [])
-        self._by_point: dict[str, list[Moment]] = {}
-        for moment in trace.between(self._from_us, self._to_us):
-            self._by_point.setdefault(moment.point, []).append(moment)
+        self._messages = _by_type_and_roles(spec, trace.between(self._from_us, self._to_us))
 
     def plans(self, number: int) -> list[Plan]:
         """Return up to this many branches, in the order of their beginnings."""
@@ -94,8 +92,11 @@ class Planner:
             kind = rng.weighted([(kind, PROTOCOLS[kind].weight) for kind in self._handovers])
             handover = rng.choice(self._handovers[kind]) if self._handovers[kind] else None
             context = self._context(kind, None if handover is None else handover.key)
-            if rng.chance(_OUTDATING_PERCENT, 100):
+            percent = rng.below(100)
+            if percent < _OUTDATING_PERCENT:
                 faults = self._outdating(context)
+            elif percent < _OUTDATING_PERCENT + _INTERRUPTING_PERCENT:
+                faults = self._interrupting(context)
             elif handover is None:
                 faults = provocation(replace(context, at_us=rng.between(self._from_us, self._to_us)))
             else:
@@ -127,8 +128,34 @@ class Planner:
     def _outdating(self, context: Context) -> list[Fault]:
         """Return faults that outdate a message. Requests with an epoch are preferred, however seldom they are sent."""
         weighted = []
-        for message in dict.fromkeys(context.group.messages):
-            if SENT + message in self._by_point:
+        for (message, _), moments in self._messages.items():
+            if message in context.group.messages:
                 weight = 5 if message in self._trace.with_epoch else 1
-                weighted.append((self._by_point[SENT + message], weight if "Response" in message else weight * 3))
+                weighted.append((moments, weight if "Response" in message else weight * 3))
         return outdating(context, self._rng.weighted(weighted)) if weighted else []
+
+    def _interrupting(self, context: Context) -> list[Fault]:
+        """Return faults that break an exchange, preferably one between the group and the nodes that it depends on."""
+        group, weighted = context.group, []
+        for (message, roles), moments in self._messages.items():
+            if message in group.messages:
+                is_upstream = {*roles} == {f"{group.member['role']}s", group.upstream}
+                weighted.append(((moments, roles), 12 if is_upstream else 1))
+        return interruption(context, *self._rng.weighted(weighted)) if weighted else []
+
+
+def _by_type_and_roles(spec: RunSpec, moments: Sequence[Moment]) -> dict[tuple[str, tuple[str, str]], list[Moment]]:
+    """Group the messages by their type and the roles of both ends, so that a busy sender does not hide a quiet one."""
+    shape = spec.shape
+    roles = {
+        **dict.fromkeys(shape.client_ids(), "clients"),
+        **dict.fromkeys(shape.zookeeper_ids(), "zookeepers"),
+        **dict.fromkeys(shape.broker_ids(), "brokers"),
+    }
+    messages: dict[tuple[str, tuple[str, str]], list[Moment]] = {}
+    for moment in moments:
+        if moment.peer is not None:
+            # The shape does not have the controllers that are added later.
+            ends = roles.get(moment.node, "controllers"), roles.get(moment.peer, "controllers")
+            messages.setdefault((moment.point.removeprefix(SENT), ends), []).append(moment)
+    return messages

@@ -2,6 +2,7 @@
 
 import json
 import os
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
@@ -18,7 +19,7 @@ from fencepost.harness.search.branching import planner
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, handovers
 from fencepost.harness.search.branching.planner import Plan
 from fencepost.harness.search.branching.rarity import COMMON_SEEDS, LAG, MOST_LAG, Rarity, last_known_seed
-from fencepost.harness.search.branching.trace import Tracer
+from fencepost.harness.search.branching.trace import Trace, Tracer
 from fencepost.harness.search.branching.trunk import Suspicion, Trunk
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
@@ -103,6 +104,17 @@ def test_every_branch_is_a_spec_that_can_be_read(mode, kinds):
         assert plan.begin_us >= execution.phases.faults_us
         added.update(fault.kind for fault in plan.faults)
     assert added == {"pause"} if kinds == "pause" else len(added) > 10
+
+
+def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_same_message():
+    """One of the 1,001 replies of ZooKeeper is for the KRaft controller of a migration."""
+    spec = begin_search_run(replace(SMALL, mode="migration", draw_from="all", duration_us=6_000_000)).spec
+    moments = [(2_000_000 + place, "sent:ClientReply", 201, 101 if place == 500 else 1) for place in range(1001)]
+    step = Handover(HandoverKind.MIGRATION_STEP, 4_000_000, (101,))
+    trace = Trace(0, 6_000_000, frozenset(), [step], moments, frozenset(), Counter())
+    openings = [plan.faults[0] for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(60)]
+    broken = [one for one in openings if one.at_point and one.at_point.peers == (101,) and one.others == "zookeepers"]
+    assert {(one.kind, one.target["role"]) for one in broken} == {("reset", "peer"), ("cut-roles", "peer")}
 
 
 def plan_only(monkeypatch, kind: str) -> None:
