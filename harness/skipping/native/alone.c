@@ -10,11 +10,13 @@
 bool is_alone_until(int64_t due_ns) { return due_ns < page->alone_until_ns && page->alone_tid == gettid(); }
 
 void jump_to(int64_t due_ns) {
+    end_spin();
     raise_to(&page->latest_ns, due_ns);
     raise_to(&page->floor_ns, due_ns);
 }
 
 void end_alone(void) {
+    end_spin();
     if (page && page->alone_until_ns) page->alone_until_ns = 0;
 }
 

@@ -3,6 +3,7 @@
 #undef _FORTIFY_SOURCE /* its inline functions have the names of ours */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -53,6 +54,11 @@ void raise_to(_Atomic int64_t *value, int64_t least);
 bool is_alone_until(int64_t due_ns);
 void jump_to(int64_t due_ns);
 void end_alone(void);
+
+int poll_until(int64_t due_ns, struct pollfd *files, nfds_t count, const sigset_t *mask);
+int poll_at_once(struct pollfd *files, nfds_t count);
+void end_spin(void);
+bool is_to_cluster(int file);
 
 void on_wake_signal(int number);
 void reset_marks(void);

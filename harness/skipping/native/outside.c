@@ -143,6 +143,11 @@ static bool is_loopback(const struct sockaddr *address) {
     return IN6_IS_ADDR_LOOPBACK(host) || (IN6_IS_ADDR_V4MAPPED(host) && host->s6_addr[12] == IN_LOOPBACKNET);
 }
 
+bool is_to_cluster(int file) {
+    union address peer;
+    return !getpeername(file, &peer.any, &(socklen_t){sizeof peer}) && page->ports[port_of(&peer.any)] == PORT_OF_CLUSTER;
+}
+
 static void note_own_port(int file, enum port kind) {
     union address own;
     if (getsockname(file, &own.any, &(socklen_t){sizeof own}) || !port_of(&own.any)) return;

@@ -4,7 +4,6 @@
 
 #include <linux/futex.h>
 #include <mqueue.h>
-#include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdarg.h>
@@ -33,6 +32,7 @@ void on_wake_signal(int number) {
 /* Returns the deadline before, which is 0 unless a signal handler waits inside another wait. */
 static int64_t book(int64_t due_ns) {
     int64_t outer_ns = own.due_ns;
+    end_spin();
     own.due_ns = due_ns;
     own.limit.tv_sec = due_ns > 0 && due_ns > now_ns() ? FAR_S : 0;
     page->tasks[gettid()].due_ns = own.limit.tv_sec ? due_ns : 0;
@@ -84,7 +84,7 @@ static int jump_unless(int ready, int64_t due_ns) {
     return ready;
 }
 
-static int poll_until(int64_t due_ns, struct pollfd *files, nfds_t count, const sigset_t *mask) {
+int poll_until(int64_t due_ns, struct pollfd *files, nfds_t count, const sigset_t *mask) {
     if (is_alone_until(due_ns)) return jump_unless(REAL(ppoll)(files, count, &(struct timespec){0}, mask), due_ns);
     return POLL(due_ns, mask, REAL(ppoll)(files, count, &own.limit, &during));
 }
@@ -95,7 +95,8 @@ int ppoll(struct pollfd *files, nfds_t count, Time timeout, const sigset_t *mask
 }
 
 int poll(struct pollfd *files, nfds_t count, int ms) {
-    return ms && is_joined() ? poll_until(after_ms(ms), files, count, NULL) : REAL(poll)(files, count, ms);
+    if (!is_joined()) return REAL(poll)(files, count, ms);
+    return ms ? poll_until(after_ms(ms), files, count, NULL) : poll_at_once(files, count);
 }
 
 /* Programs that were compiled with _FORTIFY_SOURCE call these two. */

@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from locations import ROOT
@@ -35,9 +35,11 @@ class Ran(NamedTuple):
     reasons: str
 
 
-def run(words: Sequence[object], path: str | None = None, **variables: str) -> Ran:
+def run(words: Sequence[object], path: str | None = None, broker_port: int = 0, **variables: str) -> Ran:
     """Run a program on a clock of its own, until all its processes have closed their output."""
     with closing(SkippingClock(path or library())) as clock, selectors.DefaultSelector() as selector:
+        if broker_port:
+            clock.on_port(broker_port)
         began_ns, environment, output = clock.monotonic_ns(), {**os.environ, **clock.with_clock(variables)}, b""
         with subprocess.Popen(list(map(str, words)), env=environment, stdout=subprocess.PIPE, bufsize=0) as process:
             selector.register(process.stdout, selectors.EVENT_READ)
@@ -54,8 +56,8 @@ def run(words: Sequence[object], path: str | None = None, **variables: str) -> R
         return Ran(output.decode().strip(), (clock.monotonic_ns() - began_ns) / 1e9, "; ".join(clock.real_rate_ns))
 
 
-def python(code: str) -> Ran:
-    return run([sys.executable, "-I", "-S", "-c", f"import os, socket, threading, time\n{code}"])
+def python(code: str, **options: Any) -> Ran:
+    return run([sys.executable, "-I", "-S", "-c", f"import os, select, socket, threading, time\n{code}"], **options)
 
 
 def compiled(target: Path, *arguments: object) -> str:
@@ -133,6 +135,27 @@ def test_work_takes_its_cpu_time_and_does_not_delay_a_sleeper() -> None:
     )
     clock_s, cpu_s = map(float, ran.output.split())
     assert 0.1 <= clock_s < cpu_s + 0.05
+
+
+@pytest.mark.parametrize(
+    ("polled", "work", "rests"), [("broker", "", True), ("pipe", "", False), ("broker", "sum(range(9999))", False)]
+)
+def test_only_a_thread_that_spins_on_a_broker_is_made_to_rest(
+    build: dict[str, str], polled: str, work: str, rests: bool
+) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        ran = python(
+            f"broker, pipe = socket.create_connection({server.getsockname()}).detach(), os.pipe()[0]\n"
+            # This keeps the GIL. Releasing it counts as waking another thread.
+            f"import ctypes; poll, files = ctypes.PyDLL(None).poll, (ctypes.c_int * 2)({polled}, select.POLLIN)\n"
+            "began = time.monotonic(), time.process_time()\n"
+            f"while time.monotonic() < began[0] + {5 if rests else 0.1}: poll(files, 1, 0); {work}\n"
+            "print(time.monotonic() - began[0], time.process_time() - began[1])",
+            broker_port=server.getsockname()[1],
+            **build,
+        )
+    clock_s, cpu_s = map(float, ran.output.split())
+    assert clock_s > 3 * cpu_s if rests else clock_s < 1.1 * cpu_s + 0.02
 
 
 def test_a_paused_process_wakes_when_it_continues() -> None:
