@@ -38,11 +38,11 @@ GROUP, BATCH, FULL, TIMEOUT_S = "numbering", 5, 15, 30
 
 def parse(record):
     """Return the id of an order, or None if the record is none."""
-    if record.value is None and "die-of-tombstone" not in SWITCHES:
+    if record.key is None or (record.value is None and "die-of-tombstone" not in SWITCHES):
         return None
     try:
         return json.loads(record.value)["id"]
-    except ValueError:
+    except (KeyError, ValueError):
         return None
 
 

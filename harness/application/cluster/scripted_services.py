@@ -10,6 +10,7 @@ from fencepost.harness.application.cluster.services import RunningServices
 from fencepost.harness.application.cluster.unusual_input import UnusualWriter
 from fencepost.harness.application.cluster.watch import Status
 from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.script import Action, Script, Step
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import Command
@@ -30,14 +31,23 @@ _LEAD_US = 300_000
 _USUAL_PER_SECOND, _MOST_STRETCH = 10, 5
 
 
+def stretch_of(feeds: Sequence[Feed]) -> float:
+    """Return by how much a script's amounts are multiplied, unless the amount of input is fixed."""
+    return min(_MOST_STRETCH, max(1, _USUAL_PER_SECOND / min(feed.per_second for feed in feeds)))
+
+
+def fixed_amount_us(course: Course) -> int | None:
+    """Return the amount of input of each run, or None if its script chooses that. A baseline needs the same in each."""
+    is_fixed = course.expected.needs_baseline or not all(feed.repeats for feed in course.feeds)
+    return course.deployment.duration_us or (least_us(course.feeds) if is_fixed else None)
+
+
 def fitted(steps: Sequence[Step], course: Course) -> list[Step]:
-    """Return the steps with the amount of input that the run has. A baseline needs the same in each run."""
+    """Return the steps with the amount of input that the run has."""
     own_us, feeds = sum(step.amount_us for step in steps), course.feeds
     if not own_us:
         return list(steps)
-    stretch = min(_MOST_STRETCH, max(1, _USUAL_PER_SECOND / min(feed.per_second for feed in feeds)))
-    is_fixed = course.expected.needs_baseline or not all(feed.repeats for feed in feeds)
-    total_us = course.deployment.duration_us or (least_us(feeds) if is_fixed else round(own_us * stretch))
+    total_us = fixed_amount_us(course) or round(own_us * stretch_of(feeds))
     marks_us = [done_us * total_us // own_us for done_us in accumulate((one.amount_us for one in steps), initial=0)]
     return [step._replace(amount_us=end - start) for step, (start, end) in zip(steps, pairwise(marks_us), strict=True)]
 

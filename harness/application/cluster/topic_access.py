@@ -104,10 +104,10 @@ class Writer:
             _patiently(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
             self._sequences[topic, index] += len(batch)
 
-    def _write_aborted(self, topic: str, index: int, record: ClientRecord) -> None:
-        """Write a record in a transaction, and abort that."""
+    def _write_transaction(self, topic: str, index: int, records: list[ClientRecord], commits: bool) -> None:
+        """Write records in a transaction, and commit or abort that. A new attempt aborts the one before."""
 
-        def attempt() -> None:
+        def write() -> tuple[int, bytes]:
             with self._server.locked() as execution:
                 leader = execution.newest_leader(f"{topic}-{index}")
             name = _string(OWN_CLIENT_ID)
@@ -118,16 +118,23 @@ class Writer:
             producer_id, epoch = self._new_producer(topic, coordinator, name)
             producer = name + struct.pack(">qh", producer_id, epoch)
             partition = struct.pack(">i", 1) + _string(topic) + struct.pack(">ii", 1, index)
-            _check(
-                topic, int.from_bytes(self._ask(coordinator, _ADD_PARTITIONS, producer + partition)[-2:], signed=True)
-            )
+            tell(coordinator, _ADD_PARTITIONS, producer + partition)
             header = BatchHeader(
                 attributes=TRANSACTIONAL, producer_id=producer_id, producer_epoch=epoch, base_sequence=0
             )
-            self._send(leader, (topic, index), header, [record], name)
-            _check(topic, int.from_bytes(self._ask(coordinator, _END_TXN, producer + b"\x00")[-2:], signed=True))
+            for batch in _batches(records):
+                self._send(leader, (topic, index), header, batch, name)
+                header = header._replace(base_sequence=header.base_sequence + len(batch))
+            return coordinator, producer
 
-        _patiently(self._server, topic, attempt, self._is_over)
+        def tell(coordinator: int, api: tuple[int, int], body: bytes) -> None:
+            _check(topic, int.from_bytes(self._ask(coordinator, api, body)[-2:], signed=True))
+
+        coordinator, producer = _patiently(self._server, topic, write, self._is_over)
+        # Only this request is repeated, because a commit without a response may have taken effect.
+        _patiently(
+            self._server, topic, partial(tell, coordinator, _END_TXN, producer + bytes([commits])), self._is_over
+        )
 
     def _count_partitions(self, topic: str) -> int:
         with self._server.locked() as execution:

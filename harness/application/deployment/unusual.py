@@ -3,8 +3,13 @@
 from collections.abc import Iterable
 from enum import StrEnum
 
+from fencepost.harness.payloads import framing
+from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
+
+#: It is not UTF-8, JSON or Protobuf, and lacks the framing of a schema registry.
+_GARBAGE = b"\xff\xff{fencepost: this value cannot be parsed"
 
 
 class Unusual(StrEnum):
@@ -12,9 +17,35 @@ class Unusual(StrEnum):
 
     UNPARSABLE = "unparsable"
     TOMBSTONE = "tombstone"
+    EMPTY = "empty"
+    NO_FIELDS = "no-fields"
+    NO_KEY = "no-key"
+    NO_HEADERS = "no-headers"
     REPEATED = "repeated"
     ABORTED = "aborted"
+    TRANSACTIONAL = "transactional"
+    FLOOD = "flood"
     NEW_PARTITION = "new-partition"
+
+
+def spoilt(record: ClientRecord, kind: Unusual) -> ClientRecord:
+    """Return a record that a service may drop; or the same one, if this kind takes nothing from it."""
+    match kind:
+        case Unusual.UNPARSABLE:
+            return record._replace(value=_GARBAGE)
+        case Unusual.TOMBSTONE:
+            return record._replace(value=None)
+        case Unusual.EMPTY:
+            return record._replace(value=b"")
+        case Unusual.NO_FIELDS if value := record.value:
+            body = framing.unframed(value)[1] if framing.is_framed(value) else value
+            is_object = body.lstrip().startswith(b"{") and body.rstrip().endswith(b"}")
+            return record._replace(value=value.removesuffix(body) + b"{}") if is_object else record
+        case Unusual.NO_KEY:
+            return record._replace(key=None)
+        case Unusual.NO_HEADERS:
+            return record._replace(headers=())
+    return record
 
 
 def read_never(texts: Iterable[str], topics: Iterable[str]) -> set[tuple[Unusual, str]]:

@@ -3,8 +3,12 @@
 from collections.abc import Collection, Iterator
 from itertools import product
 
+from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
+from fencepost.harness.application.cluster.scripted_services import fixed_amount_us, stretch_of
+from fencepost.harness.application.deployment.course import Course
+from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedule
-from fencepost.harness.application.deployment.unusual import Unusual
+from fencepost.harness.application.deployment.unusual import Unusual, spoilt
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Proof, Row
@@ -19,9 +23,20 @@ _METADATA_AGE_US = 600_000_000
 _RECORDS = {
     Unusual.UNPARSABLE: ("a value that cannot be parsed", Area.BAD_RECORD),
     Unusual.TOMBSTONE: ("a record without a value", Area.BAD_RECORD),
+    Unusual.EMPTY: ("a value of no bytes", Area.BAD_RECORD),
+    Unusual.NO_FIELDS: ("the value {}", Area.BAD_RECORD),
+    Unusual.NO_KEY: ("a record without a key", Area.BAD_RECORD),
+    Unusual.NO_HEADERS: ("a record without headers", Area.BAD_RECORD),
     Unusual.REPEATED: ("one record twice", Area.INPUT),
     Unusual.ABORTED: ("a record of an aborted transaction", Area.INPUT),
+    Unusual.TRANSACTIONAL: ("its records in transactions", Area.INPUT),
 }
+#: So many records of a feed are looked at, to see what can be taken from them.
+_SAMPLES = 20
+#: Twice the usual default of max.poll.records.
+_FLOOD_RECORDS = 1_000
+#: All feeds write during a flood. One that is so many times faster would write too much.
+_MOST_RATIO = 10
 
 
 def restart(target: Target) -> Case | None:
@@ -74,19 +89,41 @@ def moves(target: Target) -> Iterator[Case]:
 
 def unusual_input(target: Target, never: Never) -> Iterator[Case]:
     """Yield the cases of each fed topic that the service reads."""
-    for topic in [one for one in target.deployment.fed if target.times_of(f"fetched:{one}")]:
-        row = Row(target.name, f"input:{topic}")
-        yield from (_unusual_record(target, row, kind, topic) for kind in _RECORDS if (kind, topic) not in never)
+    course = target.watched.course
+    for feed in [one for one in course.feeds if one.endpoint is None and target.times_of(f"fetched:{one.topic}")]:
+        topic, row = feed.topic, Row(target.name, f"input:{feed.topic}")
+        kinds = [kind for kind in _RECORDS if (kind, topic) not in never and _is_possible(target, kind, feed)]
+        yield from (_unusual_record(target, row, kind, topic) for kind in kinds)
+        if (Unusual.FLOOD, topic) not in never and can_flood(course, feed):
+            yield _flood(target, row, feed)
         # A new partition moves keys, which changes the right result of a service that keeps state.
         if (Unusual.NEW_PARTITION, topic) not in never and not target.plan.needs_baseline:
             yield from (_new_partition(target, row, topic, has_backlog) for has_backlog in (False, True))
 
 
+def can_flood(course: Course, feed: Feed) -> bool:
+    """Return whether a run can give a topic much more input than usual."""
+    is_fast = all(one.per_second <= _MOST_RATIO * feed.per_second for one in course.feeds)
+    return is_fast and fixed_amount_us(course) is None
+
+
+def _is_possible(target: Target, kind: Unusual, feed: Feed) -> bool:
+    if _RECORDS[kind][1] is not Area.BAD_RECORD:
+        return True
+    policies = (
+        one.configs.get("cleanup.policy", "") for one in target.deployment.cluster.topics if one.name == feed.topic
+    )
+    if kind is Unusual.NO_KEY and any("compact" in policy for policy in policies):
+        return False  # Kafka refuses it
+    records = (fed_record(feed, ID_STEP + number, 0) for number in range(_SAMPLES))
+    return any(spoilt(record, kind) != record for record in records)
+
+
 def _unusual_record(target: Target, row: Row, kind: Unusual, topic: str) -> Case:
     run, (what, area) = target.run(scripts.around()), _RECORDS[kind]
     assert run.script is not None
-    # Only an aborted record leaves the right output as it is.
-    baseline = run.baseline if kind is Unusual.ABORTED else None
+    # Only transactions leave the right output as it is.
+    baseline = run.baseline if kind in (Unusual.ABORTED, Unusual.TRANSACTIONAL) else None
     run = run._replace(script=run.script._replace(unusual=kind, topic=topic), baseline=baseline)
     return Case(
         row=row,
@@ -97,6 +134,18 @@ def _unusual_record(target: Target, row: Row, kind: Unusual, topic: str) -> Case
         likelihood=Likelihood.HIGH,
         proofs=(Proof.UNUSUAL_INPUT,),
         never=f"{kind}:{topic}",
+    )
+
+
+def _flood(target: Target, row: Row, feed: Feed) -> Case:
+    amount_s = _FLOOD_RECORDS / feed.per_second / stretch_of(target.watched.course.feeds)
+    return Case(
+        row=row,
+        column=Unusual.FLOOD,
+        what=f"{feed.topic} gets {_FLOOD_RECORDS:,} records at once",
+        area=Area.INPUT,
+        run=target.run(scripts.flooded(round(amount_s * 1_000_000))),
+        never=f"{Unusual.FLOOD}:{feed.topic}",
     )
 
 

@@ -34,7 +34,7 @@ class Planner:
     """
 
     def __init__(self, plan: Plan, reference: Reference, watched: ApplicationResult, seed: int, never: Never) -> None:
-        self._plan, self._never = plan, never
+        self._plan, self._never, self._course = plan, never, watched.course
         self.requests = requests_in(watched)
         active = [one for one in plan.deployment.services if any(each.service == one.name for each in self.requests)]
         self._targets = {one.name: Target(one, plan, reference, watched, seed) for one in active}
@@ -76,6 +76,11 @@ class Planner:
             limits.append("unusual input, new partitions and idle rebalances (they need a --feed)")
         elif deployment.feeds and self._plan.needs_baseline:
             limits.append("new partitions, and the output after a bad or repeated record (they have no baseline)")
+        feeds = [one for one in self._course.feeds if one.endpoint is None]
+        if calm := [one.topic for one in feeds if not other_cases.can_flood(self._course, one)]:
+            limits.append(
+                f"a flood in {', '.join(calm)} (the amount of input is fixed, or another feed is much faster)"
+            )
         read = {topic for target in self._targets.values() for group in target.profile.groups for topic in group.topics}
         if deployment.feeds and (unfed := sorted(read.difference(deployment.fed))):
             limits.append(f"unusual input in {', '.join(unfed)} (no feed writes there)")

@@ -36,7 +36,7 @@ def why_not_reached(case: Case, result: ApplicationResult) -> str | None:
     if len(injected_faults(events)) < max(planned, len(result.run.spec.faults or ())):
         return "the service did not take that step"
     if Proof.UNUSUAL_INPUT in case.proofs and course.unusual is None:
-        return "the feed is too short to put two records into one partition at once"
+        return "the feed is too short to put two suitable records into one partition at once"
     hits_us = [event.time_us for event in events if isinstance(event, Injected) and event.error is None]
     # A scenario begins at the service's work. Its later faults may outlast that.
     hit_us = (min if course.scenarios and case.under is None else max)(hits_us, default=course.disturbed_us or 0)

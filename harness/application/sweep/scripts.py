@@ -19,7 +19,7 @@ _STEADY = Step(Action.FEED, 6 * _SECOND_US)
 _TAIL = Step(Action.RUSH, 3 * _SECOND_US)
 _PILE = Step(Action.BURST, 12 * _SECOND_US)
 #: It takes as long as the default of heartbeat.interval.ms, within which a member learns of a rebalance.
-_FLOOD = Step(Action.RUSH, 15 * _SECOND_US)
+_SURGE = Step(Action.RUSH, 15 * _SECOND_US)
 
 
 def around(faults: Sequence[Any] = ()) -> list[Step]:
@@ -38,7 +38,12 @@ def busy(faults: Sequence[Any], period_us: int | None) -> list[Step]:
 
 def behind(faults: Sequence[Any]) -> list[Step]:
     """Return the steps for faults that need a backlog."""
-    return [*_WARM_UP, Step(Action.INJECT, faults=faults), _PILE, _FLOOD, _SETTLE, _TAIL]
+    return [*_WARM_UP, Step(Action.INJECT, faults=faults), _PILE, _SURGE, _SETTLE, _TAIL]
+
+
+def flooded(amount_us: int) -> list[Step]:
+    """Return the steps in which so much input comes at once."""
+    return [*_WARM_UP, Step(Action.INJECT), Step(Action.BURST, amount_us), _DRAIN, _TAIL]
 
 
 def moving(has_backlog: bool, leaving: Sequence[Any]) -> list[Step]:
@@ -49,7 +54,7 @@ def moving(has_backlog: bool, leaving: Sequence[Any]) -> list[Step]:
 
     def move(cause: Step) -> list[Step]:
         if has_backlog:
-            return [_PILE, cause, _PILE, _FLOOD, _AWAIT_MOVE, _TAIL]
+            return [_PILE, cause, _PILE, _SURGE, _AWAIT_MOVE, _TAIL]
         return [_DRAIN, cause, _AWAIT_MOVE, _BATCH, _TAIL]
 
     return [*_WARM_UP, *move(_JOIN), *(move(Step(Action.LEAVE, faults=leaving)) if leaving else ())]

@@ -167,7 +167,7 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @Option(
     "--never",
     Text("INPUT[:TOPIC]"),
-    "A sweep leaves out this input: unparsable, tombstone, repeated, aborted or new-partition.",
+    "A sweep leaves out this input, such as tombstone, no-key, aborted or new-partition.",
     multiple=True,
 )
 @Option("--accept", Text("ID"), "Set aside the runs that only this known bug of a client fails.", multiple=True)

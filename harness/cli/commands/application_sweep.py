@@ -140,7 +140,8 @@ def _add_cause(screen: Screen, cause: Cause, cells: Sequence[Cell], place: int) 
     with screen.verbose_if(place > 0):
         add_details(screen, outcome.details)
     if case.never is not None:
-        screen.listed("advice", [f"if that cannot happen, give --never {case.never}"], Rank.NEXT_STEP, below=row)
+        never = ",".join(dict.fromkeys(one.case.never for one in cells if one.case.never))
+        screen.listed("advice", [f"if that cannot happen, give --never {never}"], Rank.NEXT_STEP, below=row)
     screen.command("repeat", _repeat_line(cells[0]), rank, below=row)
 
 

@@ -16,9 +16,11 @@ from locations import ROOT
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.scripted_services import fitted
+from fencepost.harness.application.cluster.topic_access import new_record
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.deployment.script import script_from_json
+from fencepost.harness.application.deployment.unusual import Unusual, spoilt
 from fencepost.harness.application.results.client_bugs import BUG_IDS
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import Plan
@@ -31,6 +33,7 @@ from fencepost.harness.application.sweep.words import grid_lines
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.virtual.launch import close_fork_servers
 from fencepost.harness.virtual.virtual_time import in_virtual_time
+from fencepost.harness.wire.spec import Topic
 
 pytest.importorskip("aiokafka")
 
@@ -64,8 +67,8 @@ class Planned:
         deployment = describe({"command": [sys.executable, str(EXAMPLE / "service.py")], **work, **small})
         self.plan = in_virtual_time(Plan(deployment, real_time.perform))
         series = ScheduleRunner(self.plan, 1, lambda: None, is_quiet=True)
-        watched = series.run_without_faults(watching_script(deployment)).result
-        self.planner = Planner(self.plan, series.reference, watched, 1, [("tombstone", "orders")])
+        self.watched, self.reference = series.run_without_faults(watching_script(deployment)).result, series.reference
+        self.planner = Planner(self.plan, self.reference, self.watched, 1, [("tombstone", "orders")])
         self.cases = {case.name: case for case in self.planner.first_round()}
         self.restart = self.run(self.cases["instance/restart"])
 
@@ -100,10 +103,35 @@ def test_each_script_has_the_same_input_and_can_be_stored(planned: Planned) -> N
         assert json.dumps(script_from_json(json.loads(stored := json.dumps(case.run.script)))) == stored
 
 
-@pytest.mark.parametrize("name", ["Produce:numbered/final-once", "input:orders/unparsable", "input:orders/aborted"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "Produce:numbered/final-once",
+        *(f"input:orders/{kind}" for kind in ("unparsable", "no-key", "aborted", "transactional")),
+    ],
+)
 def test_a_service_may_exit_and_may_drop_what_is_no_input(planned: Planned, name: str) -> None:
     cell = planned.run(planned.cases[name])
     assert (cell.state, cell.outcome.extra["restarts"]) == (State.PASSED, 1 if "final" in name else 0)
+
+
+@pytest.mark.parametrize(
+    ("value", "left"),
+    [(b'{"id": 1}', b"{}"), (b'\0\0\0\0\7{"id": 1}', b"\0\0\0\0\7{}"), (b"order 1", b"order 1"), (None, None)],
+)
+def test_only_a_json_object_can_lose_its_fields(value: bytes | None, left: bytes | None) -> None:
+    assert spoilt(new_record("key", value), Unusual.NO_FIELDS).value == left
+
+
+def test_input_that_the_run_cannot_have_is_no_case(planned: Planned, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert "input:orders/flood" not in planned.cases
+    assert any(limit.startswith("a flood in orders") for limit in planned.planner.limits())
+    course, deployment = planned.watched.course, planned.plan.deployment
+    compacted = replace(deployment.cluster, topics=(Topic("orders", configs={"cleanup.policy": "compact"}),))
+    plan = replace(planned.plan, deployment=replace(deployment, cluster=compacted))
+    monkeypatch.setattr(course, "feeds", [replace(course.feeds[0], headers=())])
+    names = {case.name for case in Planner(plan, planned.reference, planned.watched, 1, []).first_round()}
+    assert planned.cases.keys() - names == {"input:orders/no-key", "input:orders/no-headers"}
 
 
 def test_a_case_counts_only_if_it_has_happened(planned: Planned) -> None:
@@ -160,10 +188,10 @@ def test_the_manual_has_each_bug_that_can_be_accepted() -> None:
 @pytest.mark.soak
 def test_a_failure_has_its_command_its_replay_and_its_cell_on_the_page(fencepost: Command, tmp_path: Path) -> None:
     result = sweep(fencepost, *SMALL, "--case", "input", "--until-failure", switch="read-aborted")
-    assert [case["state"] for case in result["cases"]] == [*["passed"] * 3, "failed", *["not-run"] * 2]
+    assert [case["state"] for case in result["cases"]] == [*["passed"] * 7, "failed", *["not-run"] * 3]
     code, out, _ = fencepost(*shlex.split(result["causes"][0]["repeat"])[1:])
     assert (code, "1 case: 1 failed" in out, "NoAbortedInput" in out) == (1, True, True)
-    assert fencepost("replay", directory := result["cases"][3]["run_directory"])[0] == 0
+    assert fencepost("replay", directory := result["cases"][7]["run_directory"])[0] == 0
     document, _ = opened(Path(result["page"]).resolve().as_uri(), tmp_path / "browser")
     assert f'href="{Path(directory).name}/report.html"' in document
 
@@ -194,6 +222,42 @@ def test_each_mistake_fails_a_case_that_the_careful_service_passes(fencepost: Co
     config, careful = "ledger.toml" if "ledger" in mistake else ".", "transactions" if "rewind" in mistake else ""
     results = [sweep(fencepost, "--case", case, switch=switch, config=config) for switch in (mistake, careful)]
     assert [one["verdict"] for one in results] == ["invalid", "valid"]
+
+
+#: Its argument is the kind of input of which it dies.
+FRAGILE = """
+import asyncio, json, os, sys
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+
+async def main(mistake, servers=os.environ["KAFKA_BOOTSTRAP_SERVERS"]):
+    settings = {"group_id": "g", "enable_auto_commit": False}
+    producer, expected = AIOKafkaProducer(bootstrap_servers=servers), {}
+    async with producer, AIOKafkaConsumer("orders", bootstrap_servers=servers, **settings) as consumer:
+        while True:
+            batches = await consumer.getmany(timeout_ms=500)
+            assert mistake != "flood" or sum(map(len, batches.values())) < 400
+            for record in sum(batches.values(), []):
+                assert mistake != "transactional" or expected.get(record.partition, record.offset) == record.offset
+                assert mistake != "no-key" or record.key is not None
+                assert mistake != "no-headers" or record.headers
+                assert mistake != "no-fields" or json.loads(record.value)["id"]
+                assert mistake != "empty" or record.value
+                expected[record.partition] = record.offset + 1
+                await producer.send("numbered", record.value, record.key)
+            await producer.flush()
+            if batches:
+                await consumer.commit()
+
+asyncio.run(main(sys.argv[1]))
+"""
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("kind", ["empty", "no-fields", "no-key", "no-headers", "transactional", "flood"])
+def test_each_kind_of_input_fails_only_the_service_that_cannot_take_it(fencepost: Command, kind: str) -> None:
+    Path("service.py").write_text(FRAGILE)
+    options = ("--brokers", "1", "--controllers", "1", "--expect", "each", "--jobs", "1", "--case", kind)
+    assert [sweep(fencepost, *options, switch=one)["verdict"] for one in (kind, "none")] == ["invalid", "valid"]
 
 
 @pytest.mark.soak
