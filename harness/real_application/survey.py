@@ -63,6 +63,12 @@ class Survey(ClusterView):
     def running_brokers(self) -> list[int]:
         return [broker for broker in self._answering if self.cluster.is_running(broker)]
 
+    def is_compacted(self, topic: str) -> bool:
+        """Only the topics that Fencepost has created are known."""
+        return any(
+            one.name == topic and "compact" in one.configs.get("cleanup.policy", "") for one in self._spec.topics
+        )
+
     def replicas(self) -> dict[str, Replicas]:
         return self.cluster.replicas
 

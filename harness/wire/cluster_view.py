@@ -49,6 +49,10 @@ class ClusterView:
         """Return the number of partitions of each topic that some broker knows."""
         return Counter(map(topic_of, self.cluster.partitions()))
 
+    def is_compacted(self, topic: str) -> bool:
+        """Return whether the topic's cleanup.policy includes `compact`."""
+        return any(one.replica_manager.cleaner.is_compacted(topic) for one in self.cluster.running_brokers().values())
+
     def replicas(self) -> dict[str, Replicas]:
         """Return each partition that a running broker has, Kafka's own too."""
         found: dict[str, Replicas] = {}

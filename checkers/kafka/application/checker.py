@@ -181,12 +181,16 @@ class Application(Guarantees):
             super().found(rule, damage._replace(blame=bug.blame))
             self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
 
-    def counts_restarts(self, topic: str) -> bool:
+    def _judges_copies(self, topic: str) -> bool:
         """A pipeline's own rules say what it may write again. A missing feature can be the cause of a restart."""
         return not self._facts.lacks_feature and all(topic not in sinks for _, sinks in self._facts.topics)
 
+    def counts_restarts(self, topic: str) -> bool:
+        """A compacted topic holds the last value of each key, so a new process may write its state again."""
+        return self._judges_copies(topic) and topic not in self._facts.compacted
+
     def cannot_tell_duplicates(self, topic: str, records: int) -> None:
-        if self.counts_restarts(topic) and not self._facts.allows(rules.TWICE, topic):
+        if self._judges_copies(topic) and not self._facts.allows(rules.TWICE, topic):
             super().cannot_tell_duplicates(topic, records)
 
     def _note_unchecked_writes(self, losses: Mapping[Partition, Losses]) -> None:

@@ -83,6 +83,14 @@ def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], p
             "failures of dependency {} (--schedule dependency-down)",
             [name for name in reader.dependencies if all(one.key != name for one in reader.failed_calls)],
         ),
+        (
+            "what a new process wrote again to {}, which is compacted",
+            [
+                each.topic
+                for each in partitions
+                if each.topic in facts.compacted and each.topic not in outputs and any(one.life for one in each.sends)
+            ],
+        ),
         ("records of {} that were deleted or compacted", [each.topic for each in losses if losses[each].unchecked]),
         ("records of {} that retention deleted before their commit", list(reader.expired)),
         ("progress of group {}, which commits no offsets", [one.group.name for one in progress.unseen]),

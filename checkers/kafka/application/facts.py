@@ -47,6 +47,7 @@ class Facts:
     services: the name of each instance's service, if they have names.
     exits: [instance, index of the next event] for each process that has ended by itself.
     droppable: the id of each input that cannot be parsed and so needs no output; None if it has no id.
+    compacted: the topics whose cleanup.policy includes `compact`.
     suspects: the fields of each `Suspect`.
     accepted: the ids of `--accept`.
     """
@@ -81,6 +82,7 @@ class Facts:
     services: Sequence[str] = ()
     exits: Sequence[Sequence[int]] = ()
     droppable: Sequence[str | None] = ()
+    compacted: Sequence[str] = ()
     suspects: Sequence[Sequence[Any]] = ()
     accepted: Sequence[str] = ()
 

@@ -28,6 +28,7 @@ from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.requests.missing_groups import missing_features
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OWN_CLIENT_ID
 
@@ -204,6 +205,7 @@ def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
     contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
     healed_us = [one.time_us for one in execution.inputs if one.kind in (Kind.END_FAULTS, Kind.FINISH)]
     droppable = [contents.ids_of([record], topic, execution.schemas).found[0] for topic, record in course.droppable]
+    topics = sorted(execution.view.topics().keys() - {OFFSETS_TOPIC, TRANSACTIONS_TOPIC})
 
     def hashed(ids: Iterable[str] | None) -> list[str] | None:
         return None if ids is None else list(filter(None, contents.hashes_of_texts(ids)))
@@ -221,6 +223,7 @@ def _final_facts(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         environment_gap=course.environment_gap,
         exits=[list(one) for one in course.exits],
         droppable=contents.hashes(droppable),
+        compacted=list(filter(execution.view.is_compacted, topics)),
         suspects=[list(one) for one in course.suspects],
         accepted=list(course.expected.accepted),
         verified=None if course.verification is None else course.verification.code,

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterator
 from itertools import product
 
+from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
 from fencepost.harness.application.cluster.scripted_services import fixed_amount_us, stretch_of
 from fencepost.harness.application.deployment.course import Course
@@ -110,10 +111,7 @@ def can_flood(course: Course, feed: Feed) -> bool:
 def _is_possible(target: Target, kind: Unusual, feed: Feed) -> bool:
     if _RECORDS[kind][1] is not Area.BAD_RECORD:
         return True
-    policies = (
-        one.configs.get("cleanup.policy", "") for one in target.deployment.cluster.topics if one.name == feed.topic
-    )
-    if kind is Unusual.NO_KEY and any("compact" in policy for policy in policies):
+    if kind is Unusual.NO_KEY and feed.topic in Facts.of(target.watched.run.header).compacted:
         return False  # Kafka refuses it
     records = (fed_record(feed, ID_STEP + number, 0) for number in range(_SAMPLES))
     return any(spoilt(record, kind) != record for record in records)

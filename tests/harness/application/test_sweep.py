@@ -33,7 +33,6 @@ from fencepost.harness.application.sweep.words import grid_lines
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.virtual.launch import close_fork_servers
 from fencepost.harness.virtual.virtual_time import in_virtual_time
-from fencepost.harness.wire.spec import Topic
 
 pytest.importorskip("aiokafka")
 
@@ -126,11 +125,10 @@ def test_only_a_json_object_can_lose_its_fields(value: bytes | None, left: bytes
 def test_input_that_the_run_cannot_have_is_no_case(planned: Planned, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "input:orders/flood" not in planned.cases
     assert any(limit.startswith("a flood in orders") for limit in planned.planner.limits())
-    course, deployment = planned.watched.course, planned.plan.deployment
-    compacted = replace(deployment.cluster, topics=(Topic("orders", configs={"cleanup.policy": "compact"}),))
-    plan = replace(planned.plan, deployment=replace(deployment, cluster=compacted))
+    course = planned.watched.course
+    monkeypatch.setitem(planned.watched.run.header.application, "compacted", ["orders"])
     monkeypatch.setattr(course, "feeds", [replace(course.feeds[0], headers=())])
-    names = {case.name for case in Planner(plan, planned.reference, planned.watched, 1, []).first_round()}
+    names = {case.name for case in Planner(planned.plan, planned.reference, planned.watched, 1, []).first_round()}
     assert planned.cases.keys() - names == {"input:orders/no-key", "input:orders/no-headers"}
 
 

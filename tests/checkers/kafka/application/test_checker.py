@@ -271,6 +271,14 @@ def test_the_verification_decides_once_the_application_is_done(code: int, commit
     assert consumer().commit(committed).check(pipelines=[], verified=code, was_stopped=True).verdict == verdict
 
 
+def test_a_new_process_may_write_its_state_again_to_a_compacted_topic() -> None:
+    result = Run().produce("ab").kill().produce("ABc").check(compacted=["out"])
+    assert result.verdict == "valid"
+    assert "what a new process wrote again to out, which is compacted" in _limits(result)
+    assert Run().produce("ab").kill().produce("ABc").check(compacted=["other"]).verdict == "invalid"
+    assert Run().produce("ab", INFO).produce("abc").check(compacted=["out"]).verdict == "invalid"
+
+
 @pytest.mark.parametrize("log", [{"start_offset": 1, "end_offset": 2}, {"is_compacted": True, "end_offset": 2}])
 def test_deleted_and_compacted_records_are_not_lost(log: dict[str, Any]) -> None:
     result = Run().produce("a", state=None).check(log)
