@@ -74,12 +74,14 @@ class Status(StrEnum):
 class Count(StrEnum):
     """What a claim can count besides its comparisons."""
 
-    #: The two sides of a balance: ACKNOWLEDGED = READ_BACK + LOST + EXPECTED_LOSSES + NOT_READ.
+    #: The two sides of a balance: ACKNOWLEDGED = READ_BACK + LOST + EXPECTED_LOSSES + EXPIRED + NOT_READ.
     ACKNOWLEDGED = "acknowledged"
     READ_BACK = "read_back"
     LOST = "lost"
     #: Waived: lost in a way that Kafka's guarantees or `--allow` accept.
     EXPECTED_LOSSES = "expected_losses"
+    #: The log had it until retention or DeleteRecords removed it.
+    EXPIRED = "expired"
     #: Waived: no client could read it at the end, for example because its topic was deleted.
     NOT_READ = "not_read"
     #: The events that could have broken the claim, such as controller failovers for `single-controller`.

@@ -34,6 +34,8 @@ class NoteKind(StrEnum):
     STALL = "stall"
     #: Records without an acknowledgement are not in their topic.
     UNACKNOWLEDGED = "unacknowledged"
+    #: Retention deleted records that no consumer had fetched.
+    EXPIRED = "expired"
     #: A group had records left when the application ended.
     WORK_LEFT = "work-left"
 

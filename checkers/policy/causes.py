@@ -40,6 +40,10 @@ PRODUCER_EXPIRED = Reason(
     "A partition forgot an epoch, a sequence or a verification after `producer.id.expiration.ms`.",
     True,
 )
+EXPIRED = Reason("expired", "Retention had deleted the records that the rule rests on.")
+STARTED_OVER = Reason(
+    "started-over", "A leader did not know a producer, because it had skipped its expired batches as a follower.", True
+)
 OVERTAKEN_BATCH = Reason(
     "overtaken-batch", "A leader without state for a producer accepted a later batch first (KAFKA-14359)."
 )
@@ -96,6 +100,8 @@ REASONS = (
     DELETED_TOPIC,
     NOT_OBSERVED,
     PRODUCER_EXPIRED,
+    EXPIRED,
+    STARTED_OVER,
     OVERTAKEN_BATCH,
     UNANSWERED_ATTEMPT,
 )

@@ -17,6 +17,7 @@ from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, UNSEEN_BOU
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.vocabulary import LogStart
 
 
 @dataclass(slots=True, eq=False)
@@ -157,6 +158,7 @@ class PartitionLedger:
     below_minimum: entry acknowledged with acks=all while the ISR was below min.insync.replicas -> that ISR. The loss of
         such an entry is never expected.
     forks: where the replicas may differ. After a fork, equal records at later offsets are different `LogEntry` objects.
+    expiries: the deletions by which some replica's log start offset got higher than any before it.
     """
 
     key: str
@@ -175,6 +177,7 @@ class PartitionLedger:
     known_losses: list[KnownLoss] = field(default_factory=list)
     pending: list[LeaderStart] = field(default_factory=list)
     forks: list[Fork] = field(default_factory=list)
+    expiries: list[LogStart] = field(default_factory=list)
     #: The effective min.insync.replicas of the leader that reported last.
     min_isr: int = 1
 
@@ -188,6 +191,16 @@ class PartitionLedger:
         if log is None:
             log = self.replicas[node] = ReplicaLog(node)
         return log
+
+    def note_expiry(self, deletion: LogStart) -> None:
+        """Note that a replica has raised its log start offset."""
+        if not self.expiries or deletion.log_start_offset > self.expiries[-1].log_start_offset:
+            self.expiries.append(deletion)
+
+    def expiry_of(self, offset: int) -> LogStart | None:
+        """Return the first deletion of this offset on any replica. From then on, consumers may not get its record."""
+        position = bisect_right(self.expiries, offset, key=lambda deletion: deletion.log_start_offset)
+        return self.expiries[position] if position < len(self.expiries) else None
 
     def is_committed(self, entry: LogEntry) -> bool:
         return entry.offset < len(self.committed) and self.committed[entry.offset] is entry

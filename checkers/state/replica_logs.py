@@ -4,7 +4,7 @@ Every record is a `LogEntry` in a tree, and its parent is the record before it. 
 offset are equal up to that offset. Different entries at one offset mean that the records differ, there or earlier.
 Example: replicas 1 and 2 share the entry for "p1-7" at offset 9, so their offsets 0 to 9 are equal.
 
-Logs start at offset 0. These histories have no retention and no DeleteRecords.
+A log keeps the entries below its log start offset, so that the comparison still works. No replica serves them.
 """
 
 from collections.abc import Sequence
@@ -100,14 +100,17 @@ class ReplicaLog:
     deleted: the broker has deleted it at least once.
     faults: all disk faults, oldest first.
     outstanding: those whose offsets the log has not reached again.
-    absent: the offsets whose records compaction has removed. `entries` still has them.
-    compacted: offset -> the entry that was last absent there. Followers skip these, perhaps after a later truncation.
+    start: the log start offset. The replica's producers and transactions still reflect the entries below it.
+    absent: the offsets whose records compaction has removed, or that the replica has skipped. `entries` still has them.
+    removed: offset -> the entry that was last absent there, or below the start. Followers skip these, perhaps after a
+        later truncation.
     """
 
     node: int
     entries: list[LogEntry] = field(default_factory=list)
+    start: int = 0
     absent: set[int] = field(default_factory=set)
-    compacted: dict[int, LogEntry] = field(default_factory=dict)
+    removed: dict[int, LogEntry] = field(default_factory=dict)
     high_watermark: int | None = None
     hosted: bool = True
     deleted: bool = False
@@ -130,13 +133,18 @@ class ReplicaLog:
         return not other.entries or self.entries[len(other.entries) - 1] is other.entries[-1]
 
     def kept_entries(self) -> list[LogEntry]:
-        """Return the entries that compaction has left."""
-        return [entry for entry in self.entries if entry.offset not in self.absent]
+        """Return the entries that retention and compaction have left."""
+        return [entry for entry in self.entries[self.start :] if entry.offset not in self.absent]
 
     def note_absent(self, offset: int) -> None:
         """Record that compaction has removed the record at this offset, here or on the leader."""
         self.absent.add(offset)
-        self.compacted[offset] = self.entries[offset]
+        self.removed[offset] = self.entries[offset]
+
+    def delete_before(self, start: int) -> None:
+        """Raise the log start offset."""
+        self.removed.update((entry.offset, entry) for entry in self.entries[self.start : start])
+        self.start = max(self.start, start)
 
     def is_exempt_in_committed_isr(self) -> bool:
         """Whether the replica may lack committed records because of a disk fault, although it is in the ISR."""
@@ -146,6 +154,7 @@ class ReplicaLog:
         """Remove and return the entries at or above `end`."""
         dropped = self.entries[end:]
         del self.entries[end:]
+        self.start = min(self.start, end)
         if self.absent and dropped:
             self.absent.difference_update(range(end, end + len(dropped)))
         return dropped

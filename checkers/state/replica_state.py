@@ -148,7 +148,7 @@ class ReplicaState(Consumer):
         partition, log = self._replica(event)
         base, epoch, entries = event.base_offset, event.leader_epoch, log.entries
         if base > len(entries) and event.compacted_by is not None:
-            _skip_compacted(partition, log, base, partition.replica(event.compacted_by))
+            _skip_removed(partition, log, base, partition.replica(event.compacted_by))
         if base > len(entries):
             wrote = f"replica {event.node} of {event.key} wrote at {base}"
             raise ContradictoryHistoryError(f"{wrote}, but its log ends at {log.end}")
@@ -167,9 +167,7 @@ class ReplicaState(Consumer):
                 entries.append(known)
                 last = known
         if log.outstanding:
-            for fault in log.outstanding:
-                fault.note_refetched(entries)
-            log.outstanding = [fault for fault in log.outstanding if log.end < fault.end]
+            _note_refetched(log)
 
     def _batch_after(self, last: LogEntry, count: int, event: ev.LogAppend) -> list[LogEntry]:
         """Return the entries of a real client's batch. It may be large, so the followers reuse those of the leader."""
@@ -184,6 +182,20 @@ class ReplicaState(Consumer):
         _, log = self._replica(event)
         for offset in event.removed:
             log.note_absent(offset)
+
+    @handles()
+    def _log_start(self, event: ev.LogStart) -> None:
+        partition, log = self._replica(event)
+        log.delete_before(event.log_start_offset)
+        partition.note_expiry(event)
+
+    @handles()
+    def _log_reset(self, event: ev.LogReset) -> None:
+        partition, log = self._replica(event)
+        log.cut(0)
+        _skip_removed(partition, log, event.log_start_offset, partition.replica(event.leader))
+        log.delete_before(log.end)
+        _note_refetched(log)
 
     @handles()
     def _log_truncate(self, event: ev.LogTruncate) -> None:
@@ -257,9 +269,16 @@ class ReplicaState(Consumer):
         return partition, partition.replicas.get(node) or partition.replica(node)
 
 
-def _skip_compacted(partition: PartitionLedger, log: ReplicaLog, end: int, leader: ReplicaLog) -> None:
-    """Extend a follower's log up to `end` with the entries that its leader has compacted, as far as there are such."""
-    while log.end < end and (skipped := leader.compacted.get(log.end)) is not None:
+def _note_refetched(log: ReplicaLog) -> None:
+    """Note what the log has got back of the entries that its disk faults took."""
+    for fault in log.outstanding:
+        fault.note_refetched(log.entries)
+    log.outstanding = [fault for fault in log.outstanding if log.end < fault.end]
+
+
+def _skip_removed(partition: PartitionLedger, log: ReplicaLog, end: int, leader: ReplicaLog) -> None:
+    """Extend a follower's log up to `end` with the entries that its leader has removed, as far as there are such."""
+    while log.end < end and (skipped := leader.removed.get(log.end)) is not None:
         log.entries.append((log.entries[-1] if log.entries else partition.root).child(skipped.epoch, skipped.record))
         log.note_absent(skipped.offset)
 

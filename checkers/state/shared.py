@@ -10,6 +10,7 @@ from typing import NoReturn
 
 from fencepost.checkers.core.routing import Consumer, Handler
 from fencepost.checkers.core.rule import KRAFT
+from fencepost.checkers.policy.causes import STARTED_OVER, Cause
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.admin_requests import AdminRequest
 from fencepost.checkers.state.event_index import NOW
@@ -23,6 +24,7 @@ from fencepost.checkers.state.transaction_logs import TransactionLogs
 from fencepost.checkers.state.transactions import Transactions
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INFO, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
@@ -106,6 +108,23 @@ class SharedState:
         """Whether a broker has applied records that no controller has reported yet."""
         applied = self.timeline.all(ev.MetadataApplied)
         return bool(applied) and max(applied, key=lambda one: (one.end_offset, one.role != "broker")).role == "broker"
+
+    def expiry_of(self, key: str, offset: int, before: int = NOW) -> ev.LogStart | None:
+        """Return a deletion of this offset of a partition (`orders-0`) before the event with this index, if any."""
+        deletions = (one.expiry_of(offset) for one in self.ledger.partitions.values() if one.key == key)
+        return next((deletion for deletion in deletions if deletion is not None and deletion.index < before), None)
+
+    def started_over(self, event: ev.ReplicaEvent, offset: int) -> Cause | None:
+        """Explain that an event's replica does not know the batch at an offset, if it skipped that as a follower."""
+        resets = self.timeline.earlier(event.index, ev.LogReset, node=event.node, key=event.key)
+        reset = next((one for one in resets if one.topic_id == event.topic_id), None)
+        if reset is None or reset.log_start_offset <= offset:
+            return None
+        words = (
+            f"At {seconds(reset.time_us)} broker {reset.node} had begun {reset.key} again at offset "
+            f"{reset.log_start_offset}, without the producers before it"
+        )
+        return Cause(STARTED_OVER, words, (reset.index,))
 
     def last_change(self, key: str, before: int) -> Event | None:
         """Return the last change of a partition, a group or a transactional id before the event with this index.

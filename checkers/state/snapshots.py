@@ -19,7 +19,16 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_id_of
 from fencepost.histories.vocabulary.declaration import EMPTY
 
-_CHANGES = (ev.LogOpened, ev.LogAppend, ev.LogCompacted, ev.LogTruncate, ev.DiskLost, ev.ReplicaStopped)
+_CHANGES = (
+    ev.LogOpened,
+    ev.LogAppend,
+    ev.LogCompacted,
+    ev.LogStart,
+    ev.LogReset,
+    ev.LogTruncate,
+    ev.DiskLost,
+    ev.ReplicaStopped,
+)
 
 
 class Log(NamedTuple):

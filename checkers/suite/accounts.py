@@ -26,7 +26,7 @@ from fencepost.histories.vocabulary.declaration import Declared
 ByKind = Mapping[str, Sequence[Event]]
 E = TypeVar("E", bound=Declared)
 
-_ACCOUNTED = (Count.READ_BACK, Count.LOST, Count.EXPECTED_LOSSES, Count.NOT_READ)
+_ACCOUNTED = (Count.READ_BACK, Count.LOST, Count.EXPECTED_LOSSES, Count.EXPIRED, Count.NOT_READ)
 _THINGS = {ClaimKind.ACKNOWLEDGED_RECORDS: "record", ClaimKind.COMMITTED_OFFSETS: "offset commit"}
 #: The errors with which a node refuses a request because of its epoch, generation or version.
 _FENCED = frozenset(

@@ -70,6 +70,7 @@ from fencepost.checkers.kafka.replication.logs import Replication
 from fencepost.checkers.kafka.replication.min_isr import MinIsr
 from fencepost.checkers.kafka.replication.named_state import NamedState
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
+from fencepost.checkers.kafka.replication.retention import Retention
 from fencepost.checkers.kafka.run.gaps import BeyondPromises, RunGaps
 from fencepost.checkers.kafka.run.paired_operations import PairedOperations
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
@@ -178,6 +179,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     DerivedFromLogs,
     StableOffsets,
     Compactions,
+    Retention,
     Images,
     ZkCaches,
     Indexes,

@@ -87,6 +87,7 @@ _OF_SERVERS = (
     ),
     Trace(ev.LeaderStart, (*_OF_ZOOKEEPER, *_OF_ZK_CONTROLLER), modes=WITH_ZOOKEEPER),
     Trace(ev.LogAppend, (ev.LeaderStart,)),
+    Trace(ev.LogReset, (ev.LogStart,)),
     Trace(ev.LogAppend, (ev.FollowerStart,), lambda append: append.role == "follower"),
     Trace(ev.ProduceAnswered, (ev.LogAppend, ev.HighWatermark)),
     Trace(ev.AlterPartition, (ev.IsrProposed,)),

@@ -92,6 +92,8 @@ _SENTENCES = {
     "log-opened": "{who} opened its log of {key} (end offset {end_offset})",
     "log-append": "{who} appended {records} to {key} at offset {base_offset}, as {role}",
     "log-compacted": "{who} compacted {key} below offset {end_offset}",
+    "log-start": "{who} deleted {key} below offset {log_start_offset} (by {why})",
+    "log-reset": "{who} discarded its log of {key}, and began again at offset {log_start_offset}",
     "producers-expired": "{who} forgot the idle producers {producer_ids} of {key}",
     "verification-expired": "{who} forgot the verification of producer {producer} for {key}",
     "stable-read": "{who} served {key} to a read_committed consumer (last stable offset {last_stable_offset})",

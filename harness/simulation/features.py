@@ -11,6 +11,8 @@ class Feature(Enum):
     PARTIAL_FAILURES = auto()
     TRANSACTIONS = auto()
     OFFSETS_IN_ZOOKEEPER = auto()
+    #: So short, by time or by size, that records expire many times in a run.
+    RETENTION = auto()
 
 
 _ROUND_SEEDS = 25
@@ -19,13 +21,15 @@ _FEATURES: dict[str, dict[int, Feature]] = {
     "kraft": {
         **dict.fromkeys((12, 15, 19, 22), Feature.VOTER_CHANGES),
         **dict.fromkeys((14, 24), Feature.PARTIAL_FAILURES),
+        **dict.fromkeys((17, 20), Feature.RETENTION),
     },
     "zk": {
         **dict.fromkeys((12, 19, 22), Feature.TRANSACTIONS),
         **dict.fromkeys((14, 24), Feature.PARTIAL_FAILURES),
         15: Feature.OFFSETS_IN_ZOOKEEPER,
+        **dict.fromkeys((17, 20), Feature.RETENTION),
     },
-    "migration": {14: Feature.PARTIAL_FAILURES},
+    "migration": {14: Feature.PARTIAL_FAILURES, 17: Feature.RETENTION},
 }
 _STALLS = ("late-timers", "full-queue")
 _KINDS: dict[tuple[str, Feature | None], tuple[str, ...]] = {

@@ -18,6 +18,8 @@ from fencepost.harness.simulation.setting_ranges import (
     MINOR_RANGES,
     PRODUCER_EXPIRY_RANGES,
     PRODUCER_RANGES,
+    RETENTION_RANGES,
+    SEGMENT_RANGES,
     SERVER_RANGES,
     TRANSACTION_RANGES,
     Ranges,
@@ -164,6 +166,10 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     compaction = Stream(spec.seed, "compaction")
     if compaction.chance(1, _COMPACTS_ONE_IN):
         servers |= random_settings(compaction, COMPACTION_RANGES, 1, needed)
+    if feature_of(spec.mode, spec.seed) == Feature.RETENTION:
+        retention, (by_time, by_size) = Stream(spec.seed, "retention"), RETENTION_RANGES
+        limits = retention.choice((by_time, by_size, {**by_time, **by_size}))
+        servers |= random_settings(retention, {**SEGMENT_RANGES, **limits}, 1, needed)
     minor, producers = Stream(spec.seed, "minor settings"), {}
     if minor.chance(1, _VARIES_PRODUCERS_ONE_IN):
         servers |= random_settings(minor, MINOR_RANGES[spec.mode], 2, needed)

@@ -66,6 +66,18 @@ SERVER_RANGES: dict[str, Ranges] = {
 }
 #: Segments so short, and a cleaner so busy, that the internal topics are compacted many times in a run.
 COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), "log.cleaner.backoff.ms": (30, 1000)}
+#: Small segments, and a broker that looks for expired ones often.
+SEGMENT_RANGES: Ranges = {
+    "log.roll.ms": (50, 2000),
+    "log.segment.bytes": (4 * BYTES_PER_RECORD, 16 * BYTES_PER_RECORD),
+    "log.retention.check.interval.ms": (50, 2000),
+    "log.initial.task.delay.ms": (10, 2000),
+}
+#: A run has one of these limits, or both. A follower that is away for a few seconds falls behind the log's start.
+RETENTION_RANGES: tuple[Ranges, Ranges] = (
+    {"log.retention.ms": (500, 10_000)},
+    {"log.retention.bytes": (BYTES_PER_RECORD, 10 * BYTES_PER_RECORD)},
+)
 ENSEMBLE_RANGES: Ranges = {
     "tickTime": (100, 300),
     "initLimit": (3, 15),

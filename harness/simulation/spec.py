@@ -53,6 +53,7 @@ from fencepost.model.configuration.known import (
 )
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.releases import Release, named_release, release_in
+from fencepost.model.configuration.resource_settings import check_topic, static_values
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
 from fencepost.model.configuration.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
 from fencepost.model.kernel.randomness import Stream
@@ -294,6 +295,8 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
         [Property(name, value, where) for name, value in spec.zookeeper_properties.items()], typed=True
     )
     config = config_of(spec)
+    if (release := spec.release) is not None:
+        check_topic(spec.topic_config, release.name, spec.mode, static_values(config.properties, release.name), where)
     min_isr = spec.topic_config.get("min.insync.replicas")
     if min_isr is not None and int(min_isr) > config.kafka.default_replication_factor:
         raise InputError(

@@ -122,7 +122,11 @@ def _expected_losses(claim: Claim) -> list[str]:
 
 def _not_read(claim: Claim) -> list[str]:
     deleted = min(claim.waivers[causes.DELETED_TOPIC.name], claim.counts[Count.NOT_READ])
-    parts = {"deleted": deleted, "not read": claim.counts[Count.NOT_READ] - deleted}
+    parts = {
+        "expired": claim.counts[Count.EXPIRED],
+        "deleted": deleted,
+        "not read": claim.counts[Count.NOT_READ] - deleted,
+    }
     return [f"{number:,} {words}" for words, number in parts.items() if number]
 
 

@@ -28,12 +28,16 @@ class Replicas(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class LeadersLog:
-    """The batches that a leader has from `start_offset` up to the exclusive `end_offset`."""
+    """The batches of a partition from `start_offset` up to the exclusive `end_offset`.
+
+    log_start_offset: the leader has deleted the records below it. They are still listed as far as they are known.
+    """
 
     leader: int
     start_offset: int
     end_offset: int
     batches: Sequence[RecordBatch]
+    log_start_offset: int = 0
 
 
 class ClusterView:
@@ -77,8 +81,14 @@ class ClusterView:
             return None
         leader = self._replica(node, partition)
         end_offset = leader.high_watermark if is_final else leader.log.end_offset
-        batches = [batch for batch in leader.log.batches() if batch.end_offset <= end_offset]
-        return LeadersLog(node, leader.log.start_offset, end_offset, batches)
+        start_offset, batches = _ever_held(leader, end_offset)
+        others = (one.replica_manager.partitions.get(partition) for one in self.cluster.running_brokers().values())
+        for other in sorted(filter(None, others), key=lambda one: -one.high_watermark):
+            # The leader has started over as a follower, so it never had the first batches.
+            if other.topic_id == leader.topic_id and 0 < start_offset <= other.high_watermark:
+                other_start_offset, earlier = _ever_held(other, start_offset)
+                start_offset, batches = min(start_offset, other_start_offset), earlier + batches
+        return LeadersLog(node, start_offset, end_offset, batches, leader.log.start_offset)
 
     def has_recovered(self, outside: list[int]) -> bool:
         """Return whether all is well, apart from the servers that are to stay down."""
@@ -86,3 +96,11 @@ class ClusterView:
 
     def _replica(self, node: int, partition: str) -> Partition:
         return self.cluster.running_brokers()[node].replica_manager.partitions[partition]
+
+
+def _ever_held(replica: Partition, end_offset: int) -> tuple[int, list[RecordBatch]]:
+    """Return the offset from which a replica has had the log, and those batches below `end_offset`, deleted or not."""
+    log = replica.log
+    held = [*log.deleted_batches(), *log.batches()]
+    start_offset = min([log.start_offset, *(batch.base_offset for batch in held[:1])])
+    return start_offset, [batch for batch in held if batch.end_offset <= end_offset]

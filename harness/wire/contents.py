@@ -147,6 +147,7 @@ def current_logs(
             value = {
                 "start_offset": log.start_offset,
                 "end_offset": log.end_offset,
+                **({"log_start_offset": log.log_start_offset} if log.log_start_offset else {}),
                 "is_compacted": _is_compacted(log.batches, log.start_offset),
                 "batches": _with_states(log.batches),
             }

@@ -31,6 +31,8 @@ from fencepost.harness.wire.spec import WireSpec
 from fencepost.harness.wire.start import start_services
 from fencepost.histories.errors import InputError
 from fencepost.model.broker.kafka_apis import ExtraHandlers
+from fencepost.model.configuration.releases import Release
+from fencepost.model.configuration.resource_settings import check_topic, static_values
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.schedule.reading import schedule_from_data
@@ -66,6 +68,8 @@ class WireExecution(Execution):
         release = run.release if self.is_simulated else None
         versions = {key: frame.api.versions_in(release) for key, frame in request_frames(run.mode).items()}
         self.context = SharedContext(spec, self._config, versions)
+        if release is not None:
+            self._take_topics(release)
         self.inputs: list[Input] = []
         self._taken = 0
         self._input_bytes = 0
@@ -85,6 +89,13 @@ class WireExecution(Execution):
             if one.kind == Kind.FINISH:
                 execution._end_faults_at(one.time_us)
         return execution
+
+    def _take_topics(self, release: Release) -> None:
+        """Raise InputError if the release refuses a setting of the first topics. Note those without effect."""
+        broker_value = static_values(self.context.properties, release.name)
+        for topic in self.wire_spec.topics:
+            check_topic(topic.configs, release.name, self.context.mode, broker_value, f"topic {topic.name}")
+            self.context.unused_settings.note("topic", topic.configs)
 
     def _start_services(self) -> None:
         start_services(self.cluster, self.wire_spec, self.hosts[0])

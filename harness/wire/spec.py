@@ -47,6 +47,7 @@ _LIVE_ON_ZOOKEEPER = {"zookeeper.session.timeout.ms": "6000"}
 #: The broker properties that only real clients can notice.
 WIRE_PROPERTIES = (
     "auto.create.topics.enable",
+    "compression.type",
     "connections.max.idle.ms",
     "connections.max.reauth.ms",
     "delete.topic.enable",
@@ -57,7 +58,13 @@ WIRE_PROPERTIES = (
     "log.message.timestamp.type",
     "log.message.timestamp.before.max.ms",
     "log.message.timestamp.after.max.ms",
+    "log.message.timestamp.difference.max.ms",
+    "max.decompressed.message.bytes",
     "offset.metadata.max.bytes",
+    "group.consumer.min.session.timeout.ms",
+    "group.consumer.max.session.timeout.ms",
+    "group.consumer.min.heartbeat.interval.ms",
+    "group.consumer.max.heartbeat.interval.ms",
 )
 
 

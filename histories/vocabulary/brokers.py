@@ -123,6 +123,30 @@ class LogCompacted(ReplicaEvent, f="log-compacted"):
     removed: Sequence[int]
 
 
+class LogStart(LogPosition, f="log-start"):
+    """A replica raised its log start offset.
+
+    why is `time` or `size` for its own retention, `request` for DeleteRecords, `leader` if it follows its leader, and
+    `fault` for the fault `retention`. age_us is that of the newest deleted batch, by its wall clock. kept_bytes is the
+    size of the rest.
+    """
+
+    why: Literal["time", "size", "request", "leader", "fault"]
+    log_start_offset: int
+    age_us: int | None = None
+    kept_bytes: int
+    leader_epoch: Epoch
+
+
+class LogReset(ReplicaEvent, f="log-reset"):
+    """A follower discarded its log, and began again at its leader's log start offset."""
+
+    leader: int
+    log_start_offset: int
+    old_end_offset: int
+    leader_epoch: Epoch
+
+
 class ProducersExpired(ReplicaEvent, f="producers-expired"):
     """A replica forgot idle producers."""
 

@@ -204,10 +204,12 @@ class AppClusterUnhealthy(Declared, f="app-cluster-unhealthy", section=Section.A
 class AppLog(KeyedObservation, f="app-log", section=Section.APPLICATIONS, key="partition"):
     """A partition's log at the end, or when a client asks to delete its topic.
 
-    Each batch has its name, offset and state.
+    Each batch has its name, offset and state. Those below log_start_offset have been deleted, and are listed from
+    start_offset on.
     """
 
     start_offset: int
     end_offset: int
+    log_start_offset: int = 0
     is_compacted: bool
     batches: Sequence[tuple[str, int, Literal["committed", "aborted", "open"]]]

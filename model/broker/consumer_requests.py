@@ -118,17 +118,16 @@ class ConsumerRequests:
     def _offset_for(self, partition: Partition, request: ListOffsetsRequest) -> ListOffsetsResponse:
         log = partition.log
         if request.timestamp == EARLIEST:
-            epochs = [epoch for epoch, start_offset in log.epochs if start_offset <= log.deleted_offset]
-            return ListOffsetsResponse(None, log.deleted_offset, epochs[-1] if log.deleted_offset else log.start_epoch)
+            return ListOffsetsResponse(None, log.start_offset, log.start_epoch)
         end_offset = partition.readable_end(request.read_committed)
         if request.timestamp != LATEST:
             time_us = request.timestamp
-            batches = [one for one in log.batches() if one.end_offset > log.deleted_offset]
+            batches = [one for one in log.batches() if one.payload is None or one.payload.has_timestamps]
             if time_us == MAX_TIMESTAMP:
                 time_us = max((batch.max_timestamp_us for batch in batches), default=0)
             batch = next((one for one in batches if one.max_timestamp_us >= time_us and one.has_records), None)
             if batch is not None and batch.end_offset <= end_offset:
-                return ListOffsetsResponse(None, max(batch.base_offset, log.deleted_offset), batch.leader_epoch, batch)
+                return ListOffsetsResponse(None, max(batch.base_offset, log.start_offset), batch.leader_epoch, batch)
         if partition.high_watermark < partition.epoch_start_offset:
             return ListOffsetsResponse(errors.OFFSET_NOT_AVAILABLE)
         if request.timestamp != LATEST:

@@ -6,6 +6,8 @@ fetched until metadata brings a new epoch.
 
 If logs have diverged undetected, a fetched batch can begin below the follower's log end. Kafka's follower then stops
 fetching the partition until the next epoch. This one truncates to the start of that batch.
+
+A follower whose log ends below the leader's log start offset discards it, and begins again there.
 """
 
 from typing import Any
@@ -103,7 +105,7 @@ class ReplicaFetcher:
             partition.leader_epoch,
             log.end_offset,
             self.last_fetched_epoch(partition),
-            log.deleted_offset,
+            log.start_offset,
             0,
             self._max_bytes,
         )
@@ -136,7 +138,7 @@ class ReplicaFetcher:
             partition.fetching_stopped = True
         elif answer.error == errors.OFFSET_OUT_OF_RANGE and answer.diverging is not None:
             if partition.log.end_offset < answer.log_start_offset:
-                partition.log.reset(answer.log_start_offset)
+                partition.start_over(answer.log_start_offset, answer.epochs)
             else:
                 partition.truncate_to(answer.diverging[1])
         elif answer.error is not None or (answer.batches and partition.log.write_fails()):
@@ -144,22 +146,29 @@ class ReplicaFetcher:
         elif answer.diverging is not None:
             self.truncate(partition, *answer.diverging)
         elif answer.batches and answer.batches[0].base_offset < partition.log.end_offset:
+            was_empty = not partition.log.batches()
             partition.truncate_to(answer.batches[0].base_offset)
+            if was_empty and answer.batches[0].base_offset < answer.log_start_offset:
+                self._copy(partition, answer)  # the leader's start is inside that batch, so it cannot be fetched again
         else:
-            if answer.batches:
-                partition.append_as_follower(answer.batches)
-            known = partition.high_watermark
-            if answer.high_watermark != known:
-                partition.set_follower_high_watermark(answer.high_watermark)
-            if answer.log_start_offset:
-                partition.log.delete_records(min(answer.log_start_offset, partition.high_watermark))
-            if partition.high_watermark != known:
-                self._manager.notify_high_watermark(partition)
+            self._copy(partition, answer)
+
+    def _copy(self, partition: Partition, answer: FetchResponse) -> None:
+        """Append the leader's batches, and adopt its high watermark and its log start offset."""
+        if answer.batches:
+            partition.append_as_follower(answer.batches)
+        known = partition.high_watermark
+        if answer.high_watermark != known:
+            partition.set_follower_high_watermark(answer.high_watermark)
+        if answer.log_start_offset:
+            partition.delete_before(min(answer.log_start_offset, partition.high_watermark), "leader")
+        if partition.high_watermark != known:
+            self._manager.notify_high_watermark(partition)
 
     def truncate(self, partition: Partition, epoch: int, end_offset: int) -> None:
         """Truncate to where this log diverges from the leader's (AbstractFetcherThread.getOffsetTruncationState)."""
         own_epoch, own_end_offset = partition.log.end_offset_for_epoch(epoch)
         if own_epoch != epoch:
-            partition.truncate_to(max(own_end_offset, partition.log.start_offset))
+            partition.truncate_to(max(own_end_offset, 0))
         else:
             partition.truncate_to(min(own_end_offset, end_offset))

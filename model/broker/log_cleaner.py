@@ -2,30 +2,23 @@
 
 Every replica of a topic with cleanup.policy=compact does so by itself. It leaves out the active segment, segments with
 records newer than min.compaction.lag.ms, and everything from the segment of the last stable offset on. It starts when
-the share of bytes that it has not compacted before exceeds min.cleanable.dirty.ratio. The result is synced.
+the share of bytes that it has not compacted before exceeds min.cleanable.dirty.ratio, or when such a segment is older
+than max.compaction.lag.ms (KIP-354). The result is synced.
 
-The log has no segment files: the cleaner works out where segment.bytes and segment.ms would have started a new one. It
-skips a corrupt log. Not modelled: the time that compaction takes, max.compaction.lag.ms, and the cleaner's checkpoint,
-so after a restart the whole log counts as not compacted.
+It skips a corrupt log. Not modelled: the time that compaction takes, the merging of compacted segments, and the
+cleaner's checkpoint, so after a restart the whole log counts as not compacted.
 """
 
 from collections.abc import Mapping, Sequence
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.model.broker.log_settings import LogSettings, TopicSettings
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.storage.compaction import Compaction
+from fencepost.model.broker.storage.segments import Segment
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
-from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.records import RecordBatch
-
-#: Kafka's defaults: log.roll.hours, log.segment.bytes, that of both internal topics, log.cleaner.min.cleanable.ratio.
-_SEGMENT_US = 168 * 3600 * 1_000_000
-_SEGMENT_BYTES = 1 << 30
-_INTERNAL_SEGMENT_BYTES = 100 << 20
-_DIRTY_RATIO = 0.5
-_INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
 
 
 class LogCleaner:
@@ -36,13 +29,13 @@ class LogCleaner:
         node: Node,
         config: KafkaConfig,
         composer: Composer,
-        image: MetadataImage,
+        settings: TopicSettings,
         partitions: Mapping[str, Partition],
     ) -> None:
         self._node = node
         self._config = config
         self._composer = composer
-        self._image = image
+        self._settings = settings
         self._partitions = partitions
 
     def start(self) -> None:
@@ -50,31 +43,25 @@ class LogCleaner:
         if self._config.log_cleaner_enable:
             self._node.schedule(max(1000, self._config.log_cleaner_backoff_us), self._run)
 
-    def is_compacted(self, topic: str) -> bool:
-        """Return whether the topic's cleanup.policy includes `compact`."""
-        default = "compact" if topic in _INTERNAL_TOPICS else self._config.log_cleanup_policy
-        return "compact" in (self._image.config("topic", topic, "cleanup.policy") or default)
-
     def _run(self) -> None:
         for partition in self._partitions.values():
-            if len(partition.log.batches()) > 1 and self.is_compacted(partition.topic):
-                self._clean(partition)
+            if len(partition.log.batches()) > 1 and (settings := self._settings.of(partition.topic)).compacts:
+                self._clean(partition, settings)
         self.start()
 
-    def _clean(self, partition: Partition) -> None:
-        log, topic = partition.log, partition.topic
+    def _clean(self, partition: Partition, settings: LogSettings) -> None:
+        log = partition.log
         if self._node.disk.failure is not None or log.intact_end(log.start_offset, log.end_offset) < log.end_offset:
             return
-        batches = log.batches()
-        clean = log.batches_below(log.compacted_end)
-        end = clean + self._cleanable(partition, batches[clean:])
-        clean_bytes, dirty_bytes = _size_bytes(batches[:clean]), _size_bytes(batches[clean:end])
-        ratio = float(self._image.config("topic", topic, "min.cleanable.dirty.ratio") or _DIRTY_RATIO)
-        if dirty_bytes <= ratio * (clean_bytes + dirty_bytes):
+        dirty = self._cleanable(partition, settings)
+        if not dirty:
             return
-        old = batches[:end]
-        retention_us = self._duration_us(topic, "delete.retention.ms", self._config.log_cleaner_delete_retention_us)
-        kept = self._composer(Compaction)(log, old, self._node.wall_us, retention_us).result()
+        old = log.batches()[: log.batches_below(dirty[-1].end_offset)]
+        is_dirty = sum(segment.size_bytes for segment in dirty) > settings.dirty_ratio * _size_bytes(old)
+        oldest_us = min(segment.batches[0].max_timestamp_us for segment in dirty)
+        if not is_dirty and self._node.wall_us - oldest_us <= settings.max_compaction_lag_us:
+            return
+        kept = self._composer(Compaction)(log, old, self._node.wall_us, settings.tombstone_us).result()
         log.replace_start(old[-1].end_offset, kept)
         value = {
             "topic_id": partition.topic_id,
@@ -83,29 +70,19 @@ class LogCleaner:
         }
         self._node.observe("log-compacted", key=partition.name, value=value)
 
-    def _cleanable(self, partition: Partition, dirty: Sequence[RecordBatch]) -> int:
-        """Return how many of the batches are in segments that may be compacted. The first one starts a segment."""
-        topic, roll_us = partition.topic, self._config.log_roll_us
-        segment_us = self._duration_us(topic, "segment.ms", _SEGMENT_US if roll_us is None else roll_us)
-        default_bytes = _INTERNAL_SEGMENT_BYTES if topic in _INTERNAL_TOPICS else _SEGMENT_BYTES
-        segment_bytes = int(self._image.config("topic", topic, "segment.bytes") or default_bytes)
-        lag_us, limit = self._duration_us(topic, "min.compaction.lag.ms", 0), self.cleanable_end(partition)
-        first = size_bytes = 0
-        for index, batch in enumerate(dirty):
-            size_bytes += batch.size_bytes
-            if size_bytes > segment_bytes or batch.max_timestamp_us - dirty[first].max_timestamp_us > segment_us:
-                first, size_bytes = index, batch.size_bytes
-            if batch.end_offset > limit or (lag_us and batch.max_timestamp_us > self._node.wall_us - lag_us):
+    def _cleanable(self, partition: Partition, settings: LogSettings) -> list[Segment]:
+        """Return the segments that were not compacted before, and may be."""
+        limit, lag_us, cleanable = self.cleanable_end(partition), settings.min_compaction_lag_us, []
+        for segment in partition.log.segments(partition.log.compacted_end):
+            is_new = lag_us and segment.max_timestamp_us > self._node.wall_us - lag_us
+            if segment.is_active or segment.batches[-1].end_offset > limit or is_new:
                 break
-        return first
+            cleanable.append(segment)
+        return cleanable
 
     def cleanable_end(self, partition: Partition) -> int:
         """Return the offset from which records may still be truncated or aborted, and so replace no other record."""
         return partition.last_stable_offset
-
-    def _duration_us(self, topic: str, name: str, default_us: int) -> int:
-        configured = self._image.config("topic", topic, name)
-        return default_us if configured is None else int(configured) * 1000
 
 
 def _size_bytes(batches: Sequence[RecordBatch]) -> int:

@@ -8,7 +8,7 @@ In Kafka a leader sends a corrupt batch unchecked, and the follower or consumer 
 CORRUPT_MESSAGE instead. Both retry until the leader has recovered its log or another broker leads
 (AbstractFetcherThread.processFetchRequest). A loading coordinator does not verify checksums.
 
-Not modelled: the leader recovery state, retention.
+Not modelled: the leader recovery state.
 """
 
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, NEVER_US, FollowerState
@@ -169,12 +169,13 @@ class Partition(PartitionLog):
                 leader_epoch=request.current_leader_epoch,
             )
         diverging = self.divergence(request)
-        if (
-            request.fetch_offset < log.start_offset
-            or (request.replica_id < 0 and request.fetch_offset < log.deleted_offset)
-            or (request.fetch_offset > log.end_offset if diverging is None else diverging == UNDEFINED)
+        if request.fetch_offset < log.start_offset or (
+            request.fetch_offset > log.end_offset if diverging is None else diverging == UNDEFINED
         ):
-            return FetchResponse(errors.OFFSET_OUT_OF_RANGE, high_watermark, log.start_offset, (), (-1, log.end_offset))
+            earlier = tuple(one for one in log.epochs if one[1] < log.start_offset)
+            return FetchResponse(
+                errors.OFFSET_OUT_OF_RANGE, high_watermark, log.start_offset, (), (-1, log.end_offset), epochs=earlier
+            )
         if count and self.may_count_fetch(diverging):
             if self._manager.image.is_stale_incarnation(request.replica_id, request.replica_epoch):
                 return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER, high_watermark, log.start_offset)
@@ -190,9 +191,7 @@ class Partition(PartitionLog):
             end_offset, stable_offset = log.end_offset, -1
         else:
             end_offset, stable_offset = self.readable_end(request.read_committed), self.last_stable_offset
-        response = FetchResponse(
-            None, high_watermark, log.deleted_offset, (), None, -1, self.leader_epoch, stable_offset
-        )
+        response = FetchResponse(None, high_watermark, log.start_offset, (), None, -1, self.leader_epoch, stable_offset)
         if request.fetch_offset < end_offset:
             intact_end = log.intact_end(request.fetch_offset, end_offset)
             if intact_end <= request.fetch_offset:
@@ -255,7 +254,7 @@ class Partition(PartitionLog):
         has_progressed = request.fetch_offset != follower.end_offset
         follower.request = request if is_valid else None
         follower.end_offset = request.fetch_offset
-        follower.deleted_offset = request.log_start_offset
+        follower.start_offset = request.log_start_offset
         follower.broker_epoch = request.replica_epoch
         follower.last_fetch_us = now_us
         follower.last_fetch_leader_end_offset = end_offset

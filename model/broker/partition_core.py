@@ -27,17 +27,17 @@ class FollowerState:
 
     __slots__ = (
         "broker_epoch",
-        "deleted_offset",
         "end_offset",
         "last_caught_up_us",
         "last_fetch_leader_end_offset",
         "last_fetch_us",
         "last_sent",
         "request",
+        "start_offset",
     )
 
     def __init__(self, caught_up_us: int) -> None:
-        self.end_offset = self.deleted_offset = -1
+        self.start_offset = self.end_offset = -1
         self.last_fetch_us = NEVER_US
         self.last_fetch_leader_end_offset = 0
         self.last_caught_up_us = caught_up_us

@@ -1,4 +1,4 @@
-"""Appends to a partition's log as leader or follower, truncation, and produces that wait for their commit."""
+"""Appends to a partition's log, deletion and truncation, and produces that wait for their commit."""
 
 from typing import Any
 
@@ -76,6 +76,8 @@ class PartitionLog(PartitionProducers):
         self._node.at_point("broker.follower-appended")
 
     def _append(self, batch: RecordBatch) -> None:
+        settings = self._manager.log_settings.of(self.topic)
+        self.log.roll_if_due(batch, settings.segment_bytes, settings.segment_us)
         self.log.append(batch)
         if self.guards and batch.is_transactional:
             self.release_guard(batch)
@@ -102,6 +104,37 @@ class PartitionLog(PartitionProducers):
         self._node.at_point("broker.truncated")
         if self.high_watermark > self.log.end_offset:
             self.set_follower_high_watermark(self.log.end_offset)
+
+    def delete_before(self, start_offset: int, why: str) -> None:
+        """Raise the log start offset, unless it is that high already. why: as in the observation `log-start`."""
+        log = self.log
+        if start_offset <= log.start_offset:
+            return
+        removed = log.batches()[: log.batches_below(start_offset)]
+        log.delete_before(start_offset)
+        value = {
+            "topic_id": self.topic_id,
+            "why": why,
+            "log_start_offset": start_offset,
+            "end_offset": log.end_offset,
+            "high_watermark": self.high_watermark,
+            "age_us": min((self._node.wall_us - batch.max_timestamp_us for batch in removed), default=None),
+            "kept_bytes": sum(batch.size_bytes for batch in log.batches()),
+        }
+        self._observe("log-start", value, leader_epoch=self.leader_epoch)
+        self._manager.on_log_start(self)
+
+    def start_over(self, start_offset: int, epochs: tuple[tuple[int, int], ...]) -> None:
+        """Discard a follower's log, which ends below the leader's start, and go on there (truncateFullyAndStartAt)."""
+        value = {
+            "topic_id": self.topic_id,
+            "leader": self.leader_id,
+            "log_start_offset": start_offset,
+            "old_end_offset": self.log.end_offset,
+        }
+        self.log.reset(start_offset, epochs)
+        self._observe("log-reset", value, leader_epoch=self.leader_epoch)
+        self.set_follower_high_watermark(start_offset)
 
     def wait_for_commit(
         self, batch: RecordBatch | None, required_offset: int, timeout_us: int, answer: Any, *context: Any

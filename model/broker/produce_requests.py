@@ -6,7 +6,7 @@ of a transaction waits for its verification, and all checks of the append come a
 """
 
 from fencepost.model.broker.directories import HostedPartitions
-from fencepost.model.broker.log_cleaner import LogCleaner
+from fencepost.model.broker.log_settings import TopicSettings
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER, VerificationGuard
 from fencepost.model.broker.verification import TransactionVerifier
@@ -25,9 +25,9 @@ _COORDINATOR_UNAVAILABLE = (
 class ProduceRequests:
     """Appends to the partitions that this broker leads."""
 
-    def __init__(self, hosted: HostedPartitions, verifier: TransactionVerifier, cleaner: LogCleaner) -> None:
+    def __init__(self, hosted: HostedPartitions, verifier: TransactionVerifier, settings: TopicSettings) -> None:
         self._verifier = verifier
-        self._cleaner = cleaner
+        self._settings = settings
         self._hosted = hosted
 
     def handle(self, request: ProduceRequest, reply: Reply) -> None:
@@ -106,7 +106,7 @@ class ProduceRequests:
             return errors.NOT_LEADER_OR_FOLLOWER
         if request.acks == -1 and not partition.has_enough_replicas():
             return errors.NOT_ENOUGH_REPLICAS
-        if request.keys is not None and None in request.keys and self._cleaner.is_compacted(request.topic):
+        if request.keys is not None and None in request.keys and self._settings.of(request.topic).compacts:
             return errors.INVALID_RECORD
         return None
 

@@ -21,17 +21,13 @@ def delete_records(node: Node, manager: ReplicaManager, request: DeleteRecordsRe
     if partition is None or partition.role != LEADER:
         reply.send(DeleteRecordsResponse(manager.missing_error(request.topic, request.partition)))
         return
-    policy = manager.image.config("topic", request.topic, "cleanup.policy") or ""
     offset = partition.high_watermark if request.offset == LATEST else request.offset
-    if manager.cleaner.is_compacted(request.topic) and "delete" not in policy:
+    if not manager.log_settings.of(request.topic).deletes:
         reply.send(DeleteRecordsResponse(errors.POLICY_VIOLATION))
     elif not 0 <= offset <= partition.high_watermark:
         reply.send(DeleteRecordsResponse(errors.OFFSET_OUT_OF_RANGE))
     else:
-        partition.log.delete_records(offset)
-        for follower in partition.followers.values():
-            follower.last_sent = None
-        manager.follower_fetches.note_change(partition.name)
+        partition.delete_before(offset, "request")
         manager.follower_fetches.wake(partition)
         _answer_when_replicated(node, manager, partition, offset, node.now_us + request.timeout_us, reply)
 
@@ -42,9 +38,9 @@ def _answer_when_replicated(
     brokers = manager.image.brokers
     low_watermark = min(
         [
-            partition.log.deleted_offset,
+            partition.log.start_offset,
             *(
-                follower.deleted_offset
+                follower.start_offset
                 for replica, follower in partition.followers.items()
                 if replica in brokers and not brokers[replica].fenced
             ),

@@ -16,6 +16,8 @@ from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.follower_fetches import FollowerFetches
 from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.log_cleaner import LogCleaner
+from fencepost.model.broker.log_retention import LogRetention
+from fencepost.model.broker.log_settings import TopicSettings
 from fencepost.model.broker.marker_requests import MarkerRequests
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
@@ -63,11 +65,13 @@ class ReplicaManager(HostedPartitions):
         self._hosted: dict[tuple[str, int], str] = {}
         self._fetchers: dict[int, ReplicaFetcher] = {}
         self._checkpoint = HighWatermarkCheckpoint(node)
-        self.cleaner = composer(LogCleaner)(node, config, composer, image, self.partitions)
+        self.log_settings = TopicSettings(node.node_id, config, image)
+        self._cleaner = composer(LogCleaner)(node, config, composer, self.log_settings, self.partitions)
+        self._retention = composer(LogRetention)(node, config, self.log_settings, self.partitions)
         self.follower_fetches = FollowerFetches(node, self)
         self.consumer_requests = composer(ConsumerRequests)(node, self)
         verifier = composer(TransactionVerifier)(node, config, self)
-        self.produce_requests = ProduceRequests(self, verifier, self.cleaner)
+        self.produce_requests = ProduceRequests(self, verifier, self.log_settings)
         self.coordinator_log = CoordinatorLog(self, verifier)
         self.marker_requests = MarkerRequests(config, self, self.coordinator_log)
 
@@ -102,7 +106,8 @@ class ReplicaManager(HostedPartitions):
         self._node.schedule(self._config.replica_lag_time_max_us // 2, self._shrink_isrs)
         self._node.schedule(self._config.replica_high_watermark_checkpoint_interval_us, self._write_checkpoint)
         self._node.schedule(self._config.producer_id_expiration_check_interval_us, self._expire_producers)
-        self.cleaner.start()
+        self._cleaner.start()
+        self._retention.start()
         if self._config.log_flush_scheduler_interval_us < NEVER:
             self._node.schedule(self._config.log_flush_scheduler_interval_us, self._flush_logs)
 
@@ -256,6 +261,12 @@ class ReplicaManager(HostedPartitions):
         self.follower_fetches.note_change(partition.name)
         self.consumer_requests.complete(partition, role_changed=False)
         self.notify_high_watermark(partition)
+
+    def on_log_start(self, partition: Partition) -> None:
+        """Put a leader's new log start offset into the next response of each follower."""
+        for follower in partition.followers.values():
+            follower.last_sent = None
+        self.follower_fetches.note_change(partition.name)
 
     def notify_high_watermark(self, partition: Partition) -> None:
         """Notify the listeners of the high watermark of a leader or follower."""

@@ -272,7 +272,7 @@ class SimulatedCluster(DiskFaults):
         replicas = [replica for replica in held if replica is not None]
         start = (position + max((replica.high_watermark for replica in replicas), default=0)) // 2
         for replica in replicas if start > position else ():
-            replica.log.delete_records(min(start, replica.log.end_offset))
+            replica.delete_before(min(start, replica.high_watermark), "fault")
         return start if start > position else None
 
     def is_found(self, node_id: int) -> bool:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from fencepost.model.configuration.known import (
+    MODELLED_OF_TOPICS,
     NODE_PROPERTIES,
     OLD_CONSUMER,
     RELEASES,
@@ -200,7 +201,7 @@ def _modelled_names(scope: str) -> Iterable[str]:
     """Return the names that the model uses in this scope."""
     names: dict[str, Iterable[str]] = {
         "broker": server_fields(),
-        "topic": TOPIC_PROPERTIES,
+        "topic": MODELLED_OF_TOPICS,
         OLD_CONSUMER: old_consumer_fields(),
     }
     return names.get(scope, client_fields())

@@ -187,7 +187,7 @@ def _producer_values(profile: str, values: Mapping[str, Any], given: Mapping[str
 
 def _shortened(item: "Field[Any]", value: Any) -> Any:
     """Return a time divided by SHORTENED_BY. Other values, and times that mean "unset" or "never", are unchanged."""
-    is_time = item.metadata["unit"] in ("ms", "s", "min") and item.metadata["property"] not in _NOT_SHORTENED
+    is_time = item.metadata["unit"] in ("ms", "s", "min", "h") and item.metadata["property"] not in _NOT_SHORTENED
     if not is_time or value is None or value < 0 or value >= NEVER:
         return value
     return value // SHORTENED_BY

@@ -51,17 +51,31 @@ NODE_PROPERTIES = (
     "listeners",
     "zookeeper.connect",
 )
-#: Modelled topic config -> the broker property that is its default.
+#: The topic configs of durability -> the broker property that is each one's default.
 TOPIC_PROPERTIES: Mapping[str, str] = {
     "flush.messages": "log.flush.interval.messages",
     "flush.ms": "log.flush.interval.ms",
     "min.insync.replicas": "min.insync.replicas",
     "unclean.leader.election.enable": "unclean.leader.election.enable",
 }
+#: The topic configs of segments, retention and compaction -> the broker property that is each one's default.
+LOG_PROPERTIES: Mapping[str, str] = {
+    "cleanup.policy": "log.cleanup.policy",
+    "delete.retention.ms": "log.cleaner.delete.retention.ms",
+    "max.compaction.lag.ms": "log.cleaner.max.compaction.lag.ms",
+    "min.cleanable.dirty.ratio": "log.cleaner.min.cleanable.ratio",
+    "min.compaction.lag.ms": "log.cleaner.min.compaction.lag.ms",
+    "retention.bytes": "log.retention.bytes",
+    "retention.ms": "log.retention.ms",
+    "segment.bytes": "log.segment.bytes",
+    "segment.ms": "log.roll.ms",
+}
+#: Both of these.
+MODELLED_OF_TOPICS: Mapping[str, str] = {**TOPIC_PROPERTIES, **LOG_PROPERTIES}
 
 #: The scope of the properties of the consumer before 0.9.
 OLD_CONSUMER = "old consumer"
-SCOPES = ("broker", "topic", "producer", "consumer", OLD_CONSUMER, "admin")
+SCOPES = ("broker", "topic", "group", "producer", "consumer", OLD_CONSUMER, "admin")
 
 #: Common informal names -> the property that is meant.
 _ALIASES = dict.fromkeys(("min.isr", "min-isr", "isr", "min.in.sync.replicas"), ("min.insync.replicas",))

@@ -33,6 +33,10 @@ def _seconds(name: str, default: int, campaign: int | float | None = None, low: 
     return _property(name, "s", default, campaign, low, 1_000_000)
 
 
+def _hours(name: str, default: int, low: int) -> Any:
+    return _property(name, "h", default, None, low, 3_600_000_000)
+
+
 def _number(name: str, default: int, campaign: int | None = None, low: int = 0) -> Any:
     return _property(name, "number", default, campaign, low, 1)
 
@@ -132,12 +136,23 @@ class KafkaConfig:
     log_flush_interval_messages: int = _number("log.flush.interval.messages", NEVER, low=1)
     log_flush_interval_us: int | None = _ms("log.flush.interval.ms", None)
     log_flush_scheduler_interval_us: int = _ms("log.flush.scheduler.interval.ms", NEVER)
-    # Compaction. Only the cleaner has a use for segments.
+    # Segments, retention and compaction. Of the properties for one time, that with the smallest unit counts.
+    log_segment_bytes: int = _number("log.segment.bytes", 1 << 30, low=14)
+    log_roll_us: int | None = _ms("log.roll.ms", None, low=1)
+    log_roll_by_hours_us: int = _hours("log.roll.hours", 168, low=1)
     log_cleanup_policy: str = _text("log.cleanup.policy", "delete")
+    log_retention_bytes: int = _number("log.retention.bytes", -1, low=-NEVER - 1)
+    log_retention_us: int | None = _ms("log.retention.ms", None, low=-1)
+    log_retention_by_minutes_us: int | None = _property("log.retention.minutes", "min", None, None, -1, 60_000_000)
+    log_retention_by_hours_us: int = _hours("log.retention.hours", 168, low=-1)
+    log_retention_check_interval_us: int = _ms("log.retention.check.interval.ms", 300_000, 30_000, low=1)
+    log_initial_task_delay_us: int = _ms("log.initial.task.delay.ms", 30_000, 3000)
     log_cleaner_enable: bool = _flag("log.cleaner.enable", True)
     log_cleaner_backoff_us: int = _ms("log.cleaner.backoff.ms", 15_000)
     log_cleaner_delete_retention_us: int = _ms("log.cleaner.delete.retention.ms", 86_400_000)
-    log_roll_us: int | None = _ms("log.roll.ms", None, low=1)
+    log_cleaner_min_compaction_lag_us: int = _ms("log.cleaner.min.compaction.lag.ms", 0)
+    log_cleaner_max_compaction_lag_us: int = _ms("log.cleaner.max.compaction.lag.ms", NEVER, low=1)
+    log_cleaner_min_cleanable_ratio: str = _text("log.cleaner.min.cleanable.ratio", "0.5")
     # The number of log.dirs, and the index of the one with KRaft's metadata log (-1: a separate metadata.log.dir)
     log_directories: int = _number("fencepost.log.directories", 1, low=1)
     metadata_log_directory: int = _number("fencepost.metadata.log.directory", 0, low=-1)
@@ -194,6 +209,17 @@ class KafkaConfig:
     partition_metadata_work_us: int = _us("fencepost.work.partition.metadata.us")
     replica_role_work_us: int = _us("fencepost.work.replica.role.us")
     controller_znode_work_us: int = _us("fencepost.work.controller.znode.us")
+
+    @property
+    def segment_us(self) -> int:
+        """The default of a topic's segment.ms."""
+        return self.log_roll_by_hours_us if self.log_roll_us is None else self.log_roll_us
+
+    @property
+    def retention_us(self) -> int:
+        """The default of a topic's retention.ms. A negative one means no limit."""
+        finer = (self.log_retention_us, self.log_retention_by_minutes_us)
+        return next((time_us for time_us in finer if time_us is not None), self.log_retention_by_hours_us)
 
     @property
     def has_consumer_protocol(self) -> bool:

@@ -10,8 +10,10 @@ from dataclasses import Field
 from typing import Any
 
 from fencepost.model.configuration.known import (
-    TOPIC_PROPERTIES,
+    MODELLED_OF_TOPICS,
+    RELEASES,
     Definition,
+    definitions,
     kinds,
     modelled_fields,
     old_consumer_fields,
@@ -35,7 +37,7 @@ _NAMES = re.compile(r"(\(case insensitive\) )?\[([^\[\]:]+)\]")
 
 def check_value(item: Property) -> int | bool | str:
     """Return the value in the model's units (microseconds for times). Raises PropertyError if it is invalid."""
-    return _checked(item, modelled_fields()[TOPIC_PROPERTIES.get(item.name, item.name)])
+    return _checked(item, modelled_fields()[MODELLED_OF_TOPICS.get(item.name, item.name)])
 
 
 def check_old_consumer_value(item: Property) -> int | bool | str:
@@ -126,10 +128,12 @@ def check_number(item: Property, metadata: Mapping[str, Any], highest: int) -> i
 
 
 def _unit_words(unit: str) -> str:
-    return {"ms": " (milliseconds)", "s": " (seconds)", "min": " (minutes)"}.get(unit, "")
+    return {"ms": " (milliseconds)", "s": " (seconds)", "min": " (minutes)", "h": " (hours)"}.get(unit, "")
 
 
 def _check_text(item: Property) -> str:
+    if (of_brokers := MODELLED_OF_TOPICS.get(item.name, item.name)) in MODELLED_OF_TOPICS.values():
+        check_defined(item, definitions("broker", RELEASES[-1])[of_brokers])
     if item.name == "super.users":
         for principal in filter(None, (part.strip() for part in item.value.split(";"))):
             kind, _, name = principal.partition(":")

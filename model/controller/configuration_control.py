@@ -8,7 +8,7 @@ accepted if Kafka knows their names, and have no effect.
 import re
 from typing import Any
 
-from fencepost.model.configuration.known import known_names
+from fencepost.model.configuration.known import LOG_PROPERTIES, known_names
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.model.configuration.values import whole_number
@@ -28,7 +28,10 @@ _LOWEST = {
     "delete.retention.ms": 0,
     "flush.messages": 1,
     "flush.ms": 0,
+    "max.compaction.lag.ms": 1,
     "min.compaction.lag.ms": 0,
+    "retention.bytes": -(2**63),
+    "retention.ms": -1,
     "segment.bytes": 14,
     "segment.ms": 1,
 }
@@ -99,10 +102,12 @@ def is_legal_topic_name(name: str) -> bool:
 
 def is_valid_config(resource_type: str, name: str, value: str) -> bool:
     """Return whether Kafka's validator accepts the value."""
+    if resource_type == "broker":
+        name = next((of_topics for of_topics, own in LOG_PROPERTIES.items() if own == name), name)
     if name == MIN_INSYNC_REPLICAS:
         return value.isdecimal() and int(value) >= 1
     if name in _LOWEST:
-        return _LOWEST[name] <= (-1 if (number := whole_number(value.strip())) is None else number) < 2**63
+        return (number := whole_number(value.strip())) is not None and _LOWEST[name] <= number < 2**63
     if name == "min.cleanable.dirty.ratio":
         return _RATIO.fullmatch(value.strip()) is not None and float(value) <= 1
     if name == "cleanup.policy":

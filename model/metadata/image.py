@@ -90,6 +90,7 @@ class MetadataImage:
     next_offset: the offset after the last applied record.
     epoch: the leader epoch of the last applied batch.
     version: grows with every change of a table, so that readers can cache what they derive.
+    configs_version: its value at the last change of `configs`.
     track_changes: whether to collect changes for `drain_changes`.
     """
 
@@ -105,7 +106,7 @@ class MetadataImage:
         "offline_replicas",
     )
 
-    __slots__ = (*TABLES, "_changes", "_digest", "_track_changes", "epoch", "next_offset", "version")
+    __slots__ = (*TABLES, "_changes", "_digest", "_track_changes", "configs_version", "epoch", "next_offset", "version")
 
     def __init__(self, track_changes: bool = False) -> None:
         self.brokers: dict[int, BrokerRegistration] = {}
@@ -118,7 +119,7 @@ class MetadataImage:
         self.scalars: dict[str, int] = {}
         self.offline_replicas: dict[int, tuple[tuple[str, int], ...]] = {}
         self.next_offset = 0
-        self.epoch = self.version = 0
+        self.epoch = self.version = self.configs_version = 0
         self._digest = 0
         self._track_changes = track_changes
         self._changes: list[tuple[str, Any]] = []
@@ -177,6 +178,7 @@ class MetadataImage:
             tables[table][key] = value
         self._digest = entries.digest
         self.version += 1
+        self.configs_version = self.version
         if self._track_changes:
             self._changes += [(table, key) for table, key, _ in entries]
 
@@ -211,6 +213,8 @@ class MetadataImage:
         rows = getattr(self, table)
         before = rows.get(key)
         self.version += 1
+        if table == "configs":
+            self.configs_version = self.version
         if undo is not None:
             undo.append((table, key, before))
         if before is not None:

@@ -85,6 +85,8 @@ class FetchResponse:
     batches: the first one may begin below the fetch offset.
     last_stable_offset: sent to consumers only.
     aborted: for read_committed, (producer id, first offset) of the aborted transactions that overlap the batches.
+    epochs: for a follower behind the log start, (epoch, start offset) of the epochs that began below it. Kafka sends
+    none, and restores them only from tiered storage.
     """
 
     error: str | None
@@ -96,6 +98,7 @@ class FetchResponse:
     leader_epoch: int = -1
     last_stable_offset: int = -1
     aborted: tuple[tuple[int, int], ...] = ()
+    epochs: tuple[tuple[int, int], ...] = ()
 
 
 @dataclass(slots=True)

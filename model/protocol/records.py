@@ -43,12 +43,14 @@ class Payload(NamedTuple):
     """A batch as a real client encoded it.
 
     name: identifies the batch in the history, where its records are `<name>#0`, `<name>#1` and so on.
+    has_timestamps: if not, `max_timestamp_us` is the time of the append, as Kafka takes that of the file.
     """
 
     name: str
     data: bytes
     record_count: int
     max_timestamp_us: int
+    has_timestamps: bool = True
 
 
 class _Named:

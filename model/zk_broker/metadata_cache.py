@@ -91,6 +91,8 @@ class MetadataCache(MetadataImage):
         if rows.get(key) == value:
             return
         self.version += 1
+        if table == "configs":
+            self.configs_version = self.version
         if value is None:
             del rows[key]
         else:

@@ -1,4 +1,5 @@
 import java.io.InputStream;
+import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.nio.file.Files;
@@ -26,6 +27,7 @@ public class KafkaConfigs {
             for (String[] scope : SCOPES) {
                 print(scope[0], (ConfigDef) Class.forName(scope[1]).getMethod(scope[2]).invoke(null));
             }
+            printGroups();
         }
         Method fromProps = Class.forName("kafka.server.KafkaConfig").getMethod("fromProps", Properties.class);
         for (String file : files) {
@@ -39,6 +41,21 @@ public class KafkaConfigs {
             } catch (IllegalArgumentException unreadable) {
                 System.out.println(line(unreadable));
             }
+        }
+    }
+
+    /** Groups have settings of their own since Kafka 4.0. */
+    private static void printGroups() throws Exception {
+        try {
+            Class<?> type = Class.forName("org.apache.kafka.coordinator.group.GroupConfig");
+            for (Field field : type.getDeclaredFields()) {
+                if (field.getType() == ConfigDef.class) {
+                    field.setAccessible(true);
+                    print("group", (ConfigDef) field.get(null));
+                }
+            }
+        } catch (ClassNotFoundException olderRelease) {
+            return;
         }
     }
 

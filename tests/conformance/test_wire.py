@@ -6,16 +6,18 @@ FENCEPOST_STORE_RESPONSES=1 stores them again, after an exchange has changed.
 import os
 import socket
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 import pytest
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from real_side.node import free_ports, node
+from real_side.node import free_ports, java, node, write_properties
+from real_side.processes import Processes
 from sequences.settings import jars_or_skip
-from wire_exchanges import EXCHANGES, PROPERTIES, STORED, VERSION, logins, stored_lines
+from wire_exchanges import EXCHANGES, KEEP, PROPERTIES, STORED, VERSION, logins, settings, stored_lines
 from wire_exchanges.peer import Peer
 
 pytestmark = pytest.mark.conformance
@@ -48,10 +50,14 @@ class RealPeer(Peer):
     def wait(self) -> None:
         time.sleep(0.1)
 
+    def now_ms(self) -> int:
+        return time.time_ns() // 1_000_000
 
-def compare(exchanges: Iterable[Callable[[Peer], None]], stored: Path, protocol: str, more: dict[str, str]) -> None:
-    """Run the exchanges on a listener with this security protocol."""
-    jars_or_skip(VERSION)
+
+@contextmanager
+def kraft_broker(version: str, protocol: str, more: dict[str, str]) -> Iterator[int]:
+    """Start a node with both roles, and yield the port of its listener with this security protocol."""
+    jars_or_skip(version)
     port, controller_port, inner_port = free_ports(3)
     inner = "" if protocol == "PLAINTEXT" else f",PLAINTEXT://127.0.0.1:{inner_port}"
     properties = {
@@ -64,8 +70,42 @@ def compare(exchanges: Iterable[Callable[[Peer], None]], stored: Path, protocol:
         "listeners": f"{protocol}://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}{inner}",
         **more,
     }
+    with node(version, properties, port):
+        yield port
+
+
+@contextmanager
+def zookeeper_broker(version: str, more: dict[str, str]) -> Iterator[int]:
+    """Start ZooKeeper and a broker, and yield the broker's port."""
+    jars_or_skip(version)
+    port, zookeeper_port = free_ports(2)
+    with Processes() as processes:
+        ensemble, server = processes.folder / "zoo.cfg", processes.folder / "server.properties"
+        of_zookeeper = {
+            "clientPort": str(zookeeper_port),
+            "clientPortAddress": "127.0.0.1",
+            "admin.enableServer": "false",
+        }
+        write_properties(ensemble, {**of_zookeeper, "dataDir": str(processes.folder / "zookeeper")})
+        processes.start("zookeeper", java(version, "org.apache.zookeeper.server.ZooKeeperServerMain", str(ensemble)))
+        processes.await_listener("zookeeper", zookeeper_port)
+        own = {
+            "broker.id": "1",
+            "listeners": f"PLAINTEXT://127.0.0.1:{port}",
+            "log.dirs": str(processes.folder / "data"),
+        }
+        write_properties(server, {**PROPERTIES, **own, "zookeeper.connect": f"127.0.0.1:{zookeeper_port}", **more})
+        processes.start("kafka", java(version, "kafka.Kafka", str(server)))
+        processes.await_listener("kafka", port)
+        peer = RealPeer("start", port)
+        peer.until(lambda response: response["brokers"], "metadata", 1, topics=[])
+        peer.socket.close()
+        yield port
+
+
+def compare(exchanges: Iterable[Callable[[Peer], None]], stored: Path, broker: AbstractContextManager[int]) -> None:
     lines = {}
-    with node(VERSION, properties, port):
+    with broker as port:
         for exchange in exchanges:
             peer = RealPeer(exchange.__name__, port)
             try:
@@ -79,20 +119,25 @@ def compare(exchanges: Iterable[Callable[[Peer], None]], stored: Path, protocol:
 
 
 def test_the_stored_responses_are_those_of_kafka() -> None:
-    # The records are from 1970. Retention would delete them, and each marker would begin a segment.
-    keep = {"log.initial.task.delay.ms": "3600000", "log.roll.ms": str(1 << 60)}
-    compare(EXCHANGES.values(), STORED, "PLAINTEXT", keep)
+    compare(EXCHANGES.values(), STORED, kraft_broker(VERSION, "PLAINTEXT", KEEP))
+
+
+@pytest.mark.parametrize(("version", "mode"), settings.STORED)
+def test_the_stored_settings_are_those_of_kafka(version: str, mode: str) -> None:
+    more = settings.PROPERTIES
+    broker = zookeeper_broker(version, more) if mode == "zk" else kraft_broker(version, "PLAINTEXT", more)
+    compare(settings.EXCHANGES, settings.STORED[version, mode], broker)
 
 
 def test_the_stored_logins_are_those_of_kafka() -> None:
     module, listener = "org.apache.kafka.common.security", "listener.name.sasl_plaintext"
     users = " ".join(f'user_{name}="{password}"' for name, password in logins.USERS.items())
     scram = f"{module}.scram.ScramLoginModule required;"
-    settings = {
+    more = {
         **logins.PROPERTIES,
         "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
         "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
         f"{listener}.plain.sasl.jaas.config": f"{module}.plain.PlainLoginModule required {users};",
         **{f"{listener}.scram-sha-{bits}.sasl.jaas.config": scram for bits in (256, 512)},
     }
-    compare(logins.EXCHANGES, logins.STORED, "SASL_PLAINTEXT", settings)
+    compare(logins.EXCHANGES, logins.STORED, kraft_broker(VERSION, "SASL_PLAINTEXT", more))

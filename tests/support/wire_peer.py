@@ -1,9 +1,10 @@
 """The simulated broker as the peer of an exchange."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from wire_cluster import WireCluster, without_release
-from wire_exchanges import PROPERTIES, VERSION, logins
+from wire_exchanges import KEEP, PROPERTIES, VERSION, logins
 from wire_exchanges.peer import Peer
 
 from fencepost.harness.wire.spec import wire_spec
@@ -12,13 +13,21 @@ from fencepost.harness.wire.spec import wire_spec
 class SimulatedPeer(Peer):
     """Without a version it is the newest release; on ZooKeeper none, so that it takes the same requests.
 
+    more: settings of the broker.
     sent: all bytes so far, by request.
     """
 
-    def __init__(self, name: str, mode: str = "kraft", has_sasl: bool = False, version: str | None = None) -> None:
+    def __init__(
+        self,
+        name: str,
+        mode: str = "kraft",
+        has_sasl: bool = False,
+        version: str | None = None,
+        more: Mapping[str, str] = KEEP,
+    ) -> None:
         version = version or (VERSION if mode == "kraft" else None)
         super().__init__(name)
-        properties = PROPERTIES | (logins.PROPERTIES if has_sasl else {})
+        properties = PROPERTIES | dict(more) | (logins.PROPERTIES if has_sasl else {})
         spec = wire_spec(1, brokers=1, properties=properties, mode=mode, kafka_version=version)
         if version is None:
             spec = without_release(spec)
@@ -36,3 +45,7 @@ class SimulatedPeer(Peer):
 
     def wait(self) -> None:
         self.cluster.run_for(100_000)
+
+    def now_ms(self) -> int:
+        execution = self.cluster.execution
+        return execution.context.real_ms(execution.cluster.now_us)

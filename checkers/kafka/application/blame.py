@@ -17,6 +17,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 
 from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.kafka.application import expiry
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.checkers.kafka.guarantees.traffic import Commit, Partition, Send, Stored
@@ -40,6 +41,14 @@ def began_after(reader: ApplicationReader, record: Stored) -> bool:
     """Whether the last fetch of the record's partition was beyond it, although no fetch had returned it."""
     reads = _partition_of(reader, record).reads
     return bool(reads) and reads[-1].from_offset > record.offset and not _deliveries(reader, record)
+
+
+def has_expired_unread(reader: ApplicationReader, record: Stored) -> bool:
+    """Whether the application has asked for the record's partition, but the leader had deleted it by retention."""
+    partition = _partition_of(reader, record)
+    if partition.log is None or record.offset >= partition.log.expired_below or not partition.reads:
+        return False
+    return expiry.deletion_of(partition, record.offset) is not None and not _deliveries(reader, record)
 
 
 def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence[Stored], topic: str) -> Blame:
@@ -141,6 +150,10 @@ def skipped(
     if record.offset == reader.expired.get(str(record.send.sent.key)):
         why = "retention had deleted the records before it, and the consumer went on at the end of the log"
         return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest"), ()
+    deletion = expiry.deletion_of(_partition_of(reader, record), record.offset)
+    if deletion is not None and not _deliveries(reader, record):
+        why = f"retention deleted them before any consumer had fetched them: {expiry.reason_of(deletion)}"
+        return Party.SETTING.blamed(why, expiry.advice_for(deletion)), (deletion.index,)
     if _was_passed_by_reset(_partition_of(reader, record), record.offset):
         why = "the group had no offset for that partition yet, so its next consumer began at the end"
         return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest; a later --seed hits a group with offsets"), ()

@@ -22,7 +22,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.application import coverage, rules
+from fencepost.checkers.kafka.application import coverage, expiry, rules
 from fencepost.checkers.kafka.application.baseline import Comparison
 from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.kafka.application.pipelines import Pipeline, stored_in, without_id_words
@@ -95,6 +95,7 @@ class Application(Guarantees):
             return super().finish()
         progress = self._check_progress(end)
         self._check_pipelines(progress, end)
+        self._note_expiry()
         self._check_verification(progress, end)
         whole = self.turn_to(ClaimId(ClaimKind.COMPLETE_RUN))
         whole.limits += coverage.not_covered(self.reader, losses, progress)
@@ -122,13 +123,15 @@ class Application(Guarantees):
         losses = self.check_writes(self.reader.finish())
         self._note_unchecked_writes(losses)
         for partition, found in losses.items():
-            due = set(found.compared)
+            due, expired_below = set(found.compared), 0 if partition.log is None else partition.log.expired_below
             missing = {(one.send, one.place): Count.NOT_READ for one in found.unsure}
             missing |= {(one.send, one.place): self.lost[one.send.records[one.place]] for one in found.lost}
             for send in filter(self.is_own, promised_sends(partition.sends)):
                 claim.count(Count.ACKNOWLEDGED, len(send.records))
                 for place in range(len(send.records)):
-                    claim.count(missing.get((send, place), Count.READ_BACK) if send in due else Count.NOT_READ)
+                    has_expired = send.offset is not None and send.offset + place < expired_below
+                    kept = Count.EXPIRED if has_expired else Count.READ_BACK
+                    claim.count(missing.get((send, place), kept) if send in due else Count.NOT_READ)
         sends = (send for partition in losses for send in partition.sends)
         claim.count(Count.CHALLENGES, sum(coverage.has_met_fault(self.reader, send) for send in sends))
         claim.waive(NOT_OBSERVED.name, claim.counts[Count.NOT_READ])
@@ -136,6 +139,15 @@ class Application(Guarantees):
         if not claim.counts[Count.ACKNOWLEDGED]:
             claim.waive(NOTHING_TO_COMPARE.name)
         return losses
+
+    def _note_expiry(self) -> None:
+        """Input that nobody could read is no progress. In a pipeline with an output for each input, it is a skip."""
+        self.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))
+        for unread in expiry.unread_records(self.reader):
+            if unread.is_input and not self.violations and not self._facts.allows(rules.SKIPPED, unread.topic):
+                self.gap(f"{unread}. {expiry.advice_for(unread.deletion)}, or accept this with --allow skips")
+            else:
+                self.notes.append(Note.of(NoteKind.EXPIRED, unread.topic, str(unread)))
 
     def _check_verification(self, progress: Progress, end: Event) -> None:
         facts = self._facts

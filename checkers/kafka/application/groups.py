@@ -184,7 +184,7 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     committed = _committed(commits, reads, partition.log.next_offset) if commits else start
     if commits and committed > commits[-1].offset:
         standing.set_back.append(partition.key)
-    position = max(committed, expired)
+    position = max(committed, expired, partition.log.expired_below)
     if position > partition.log.next_offset:
         standing.beyond_end.append(partition.key)
     waiting = [batch for batch in batches[bisect_right(ends, position) :] if _arrival_us(batch) <= now_us]

@@ -6,7 +6,7 @@ has none, it gives a *gap*, a reason for UNKNOWN, and blames nobody.
 
 *NoSkippedInput.* Topics are read as a consumer with `read_committed` would. An input without output is skipped only if
 every group that reads its partition has committed beyond it. Without commits, a later input must have an output, and
-the application must be done.
+the application must be done. An input that retention has deleted before any fetch is skipped too.
 
 An input that Fencepost has made unreadable on purpose may have any output, or none.
 
@@ -311,7 +311,9 @@ class Pipeline:
     def _skipped(self) -> Damage | None:
         """Return the inputs that were passed without an output. Inputs that were not reached are a gap."""
         missing = [name for name in self._inputs if name not in self._outputs and not self._has_expired(name)]
-        if why := incomplete_output(self._reader, self._sinks) or (missing and self._mismatch(missing)):
+        records = filter(None, (self._inputs[name][0] for name in missing[:1]))
+        is_explained = not missing or any(blame.has_expired_unread(self._reader, record) for record in records)
+        if why := incomplete_output(self._reader, self._sinks) or (None if is_explained else self._mismatch(missing)):
             self.gaps.append(why)
             return None
         passed = self._passed(missing) if self._sources else self._dropped(missing)
@@ -393,10 +395,11 @@ class Pipeline:
         for partition in self._reader.of_topics(self._sources):
             if partition.commits:
                 reached[partition.key] = min(commits[-1].offset for commits in partition.commits.values())
+        firsts = {name: first for name in missing if (first := self._inputs[name][0]) is not None}
         return [
             name
-            for name in missing
-            if (first := self._inputs[name][0]) is not None and first.offset < reached[first.send.sent.key]
+            for name, first in firsts.items()
+            if first.offset < reached[first.send.sent.key] or blame.has_expired_unread(self._reader, first)
         ]
 
     def _dropped(self, missing: list[str]) -> list[str]:

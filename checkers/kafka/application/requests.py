@@ -178,6 +178,14 @@ class ApplicationReader(Reader):
             leaders.append(event)
 
     @handles()
+    def _on_expiry(self, event: ev.LogStart) -> None:
+        deletions = self._partition(event.key).deletions
+        if event.why in ("time", "size") and all(
+            event.log_start_offset > one.log_start_offset for one in deletions[-1:]
+        ):
+            deletions.append(event)
+
+    @handles()
     def _on_stopped(self, event: ev.NodeStopped) -> None:
         if event.node in self.facts.hosts:
             instance = self.facts.hosts.index(event.node)
@@ -361,6 +369,7 @@ class ApplicationReader(Reader):
             is_whole=True,
             compacted_below=event.end_offset if event.is_compacted else 0,
             next_offset=event.end_offset,
+            expired_below=event.log_start_offset,
         )
         partition.finals = [partition.log]
 

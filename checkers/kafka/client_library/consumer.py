@@ -59,8 +59,10 @@ class _Partition:
     def __init__(self, reports: Reports, key: str) -> None:
         self.key, self._partition = key, reports.partition(key)
         self._records: dict[int, Identity] = {stored.offset: identity for stored, identity in reports.committed(key)}
-        self._offsets = list(self._records)
-        self._start_offset = 0 if self._partition.log is None else self._partition.log.start_offset
+        starts = [deletion.log_start_offset for deletion in self._partition.deletions]
+        #: A consumer may not have got the records below it.
+        self._start_offset = max([0 if self._partition.log is None else self._partition.log.start_offset, *starts])
+        self._offsets = [offset for offset in self._records if offset >= self._start_offset]
         self._returned: dict[int, DriverRecord] = {}
         self.damage: dict[Rule, list[Damage]] = {}
 

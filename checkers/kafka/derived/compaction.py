@@ -12,7 +12,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
+from fencepost.checkers.kafka.derived.log_transactions import LogTransactions, Transaction
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -70,13 +70,13 @@ class Compactions(BaseChecker):
             if entry.offset not in aborted and entry.offset not in undecided:
                 key = entry.record.partition("=")[0]
                 latest[key] = entry.offset
-                if entry.offset not in log.absent:
+                if entry.offset >= log.start and entry.offset not in log.absent:
                     first_kept.setdefault(key, entry.offset)
         for offset in event.removed:
             key, is_keyed, value = log.entries[offset].record.partition("=")
             if offset >= stable or offset in undecided:
                 return offset, "it is not below the last stable offset"
-            if offset in by_marker and by_marker[offset].first_kept(log) < offset:
+            if offset in by_marker and _has_records_left(by_marker[offset], log):
                 return offset, "records of its transaction are left"
             if not is_keyed or offset in aborted or latest[key] > offset:
                 continue
@@ -85,3 +85,7 @@ class Compactions(BaseChecker):
             if key in first_kept:
                 return offset, f"it deletes the record at offset {first_kept[key]}, which is left"
         return None
+
+
+def _has_records_left(transaction: Transaction, log: ReplicaLog) -> bool:
+    return any(offset >= log.start and offset not in log.absent for offset in transaction.offsets)

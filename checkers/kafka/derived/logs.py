@@ -110,6 +110,10 @@ class DerivedFromLogs(RowChecker):
         self._expired.pop(self._log(event), None)
 
     @handles()
+    def _on_reset(self, event: ev.LogReset) -> None:
+        self._expired.pop(self._log(event), None)
+
+    @handles()
     def _on_stopped(self, event: ev.ReplicaStopped) -> None:
         if event.deleted:
             self._deleted.add((event.node, event.key))

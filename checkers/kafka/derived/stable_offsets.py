@@ -4,7 +4,8 @@
 leader it then serves the records of producer 7 to read_committed consumers, and does not list them as aborted.
 
 Compaction may remove the first records of an ended transaction, or all. The replica then knows a later first offset, or
-none. So each first offset has a lowest and a highest right value; without compaction they are equal.
+none. So each first offset has a lowest and a highest right value; without compaction they are equal. The same holds for
+a follower that has started over. The last stable offset is never below the log start offset.
 """
 
 from collections.abc import Sequence
@@ -89,8 +90,8 @@ class StableOffsets(BaseChecker):
         self, event: Event, log: ReplicaLog, replay: Replay, high_watermark: int, reported: int
     ) -> None:
         unstable = replay.unstable(high_watermark)
-        lowest = min([high_watermark, *(each.offsets[0] for each in unstable)])
-        highest = min([high_watermark, *(each.first_kept(log) for each in unstable)])
+        lowest = max(log.start, min([high_watermark, *(each.offsets[0] for each in unstable)]))
+        highest = max(log.start, min([high_watermark, *(each.first_kept(log) for each in unstable)]))
         if not lowest <= reported <= highest:
             self._report(
                 event,

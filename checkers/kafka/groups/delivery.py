@@ -14,6 +14,7 @@ count too. After a loss, only findings about the lost offsets are tolerated, and
 commit of that partition. These are counted as not checked:
 
 - A skipped record below an offset that a client may have set without having read up to it.
+- A skipped record that some replica had deleted by retention before.
 - A skipped record of a real cluster that retention may have removed first, or that may have replaced a marker after a
   requested unclean election.
 - A skipped record in a partition with transactions whose topic was deleted. The group may keep its position in the next

@@ -7,7 +7,7 @@ that got the partition before that commit had ended may hand over another offset
 from collections import defaultdict
 from typing import NamedTuple
 
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED, Reason
+from fencepost.checkers.policy.causes import DELETED_TOPIC, EXPIRED, NOT_OBSERVED, Reason
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -89,5 +89,7 @@ class MovedOffsets:
         """Return why the group may have passed this offset before that event, although no poll returned it."""
         if any(move.skips_to > offset for move in self._before(group, key, until)):
             return NOT_OBSERVED
+        if self._state.expiry_of(key, offset, until) is not None:
+            return EXPIRED
         is_ambiguous = key in self._transactional and self._state.may_be_deleted(topic_of(key), 0, until)
         return DELETED_TOPIC if is_ambiguous else None

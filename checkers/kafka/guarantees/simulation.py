@@ -185,6 +185,8 @@ class SimulationReader(OperationReader):
                 return Absence(Count.EXPECTED_LOSSES, UNSEEN_BOUNCE)
             if read is not None and ledger.is_committed(entry) and entry.offset >= self._end_of(read):
                 return Absence(Count.NOT_READ, NOT_YET_DUE)
+            if read is not None and entry.offset < self._start_of(read) and self._has_expired(ledger, entry):
+                return Absence(Count.EXPIRED)
         absence = super().why_absent(key, send, read)
         is_lost = any(ledger.loss_of(entry) is not None for ledger, entry in written)
         return Absence(Count.LOST) if absence is None and is_lost else absence
@@ -192,6 +194,13 @@ class SimulationReader(OperationReader):
     def is_known_kept(self, key: str, send: Send) -> bool:
         written = self.state.ledger.written(key, send.records[0])
         return any(ledger.is_committed(entry) and _is_intact(ledger, entry) for ledger, entry in written)
+
+    def _has_expired(self, ledger: PartitionLedger, entry: LogEntry) -> bool:
+        """OnlyExpiredPrefixDeleted checks the deletion itself."""
+        return ledger.expiry_of(entry.offset) is not None and ledger.loss_of(entry) is None
+
+    def _start_of(self, invocation: Event) -> int:
+        return next(read.log_start_offset or 0 for asked, read in self.finals if asked is invocation)
 
     def _end_of(self, invocation: Event) -> int:
         """Return the offset up to which a final read must have got: a new leader's high watermark may lag."""

@@ -110,6 +110,7 @@ class Log:
     compacted_below: below this offset, compaction may have removed records.
     is_internal: it has the records that `Send.is_hidden` describes.
     next_offset: for an application, the offset after all records and markers.
+    expired_below: for an application, the leader's log start offset. `batches` also has those that were below it.
     """
 
     batches: Sequence[Batch]
@@ -122,6 +123,7 @@ class Log:
     is_read_committed: bool = False
     is_internal: bool = False
     next_offset: int = 0
+    expired_below: int = 0
 
     @property
     def end_offset(self) -> int:
@@ -179,6 +181,7 @@ class Partition:
     finals: the logs that must have the promised records. The last one decides what could not be checked.
     commits: by group, in their order.
     leaders: the events that show its leaders.
+    deletions: for an application, those by time or size that raised a replica's start above all earlier ones.
     """
 
     key: str
@@ -189,6 +192,7 @@ class Partition:
     log: Log | None = None
     finals: list[Log] = field(default_factory=list)
     leaders: list[ev.LeaderStart | ev.LeaderSeen] = field(default_factory=list)
+    deletions: list[ev.LogStart] = field(default_factory=list)
     is_deleted: bool = False
 
     @property
@@ -223,6 +227,17 @@ class Reader(Consumer):
     def why_misplaced(self, partition: Partition, send: Send) -> Cause:
         """Return what else can explain a record that is repeated or out of order."""
         return NO_CAUSE
+
+    def why_repeated(self, partition: Partition, first: Stored, second: Stored) -> Cause:
+        """Return what can explain that a leader took the retry of an idempotent batch for a new one."""
+        earlier, later = sorted((first.offset, second.offset))
+        appends = self.state.timeline.all(ev.LogAppend, key=partition.key)
+        causes = (
+            self.state.started_over(append, earlier)
+            for append in appends
+            if append.role == "leader" and later in range(append.base_offset, append.base_offset + len(append.records))
+        )
+        return next(filter(None, causes), NO_CAUSE)
 
     def why_replaced(self, partition: Partition, *records: str) -> Cause:
         """Return what can explain that one of these records has left the offset at which it was seen."""

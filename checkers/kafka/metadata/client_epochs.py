@@ -60,7 +60,7 @@ class ClientEpochs(BaseChecker):
             known[scope] = Seen(epoch, event.index)
 
     @handles()
-    def _on_rebuilt(self, event: ev.LogOpened | ev.LogTruncate) -> None:
+    def _on_rebuilt(self, event: ev.LogOpened | ev.LogTruncate | ev.LogReset) -> None:
         self._logs.pop((event.node, event.key, event.topic_id), None)
 
     @handles()

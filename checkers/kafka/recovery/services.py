@@ -25,6 +25,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.routing import Consumer, Handler, handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -163,13 +164,15 @@ class LateOperations(Consumer):
         self._open: dict[int | None, tuple[Event, Attempts | None]] = {}
         self._attempts: dict[tuple[str, str], Attempts] = defaultdict(Attempts)
         #: partition -> the first late write that was acknowledged
-        self._written: dict[str, Event] = {}
+        self._written: dict[str, ev.Produce] = {}
         #: partition -> client -> the number of its successful polls that began after that write
         self._polled: dict[str, Counter[int]] = defaultdict(Counter)
         #: partition -> consumer -> the number of those polls that fetched it, if consumers report their partitions
         self._read_by_owners: dict[str, Counter[str | None]] = {}
         #: (client, partition) for which a poll was not counted, because it did not reach the leader
         self._unreached: set[tuple[int, str]] = set()
+        #: (client, partition) -> the index of its last poll since that write
+        self._last_polls: dict[tuple[int, str], int] = {}
         #: The clients that poll late, and the partitions from which these polls returned records.
         self._consumers: dict[int, None] = {}
         self._consumed: set[str] = set()
@@ -189,8 +192,8 @@ class LateOperations(Consumer):
                 attempts.complete(event, event.process % self._clients)
             if event.type == OK and isinstance(event, ev.Poll):
                 self._take_poll(invocation, event)
-            elif event.type == OK and event.f == "produce":
-                self._written.setdefault(event.key or "", event)
+            elif event.type == OK and isinstance(event, ev.Produce):
+                self._written.setdefault(event.key, event)
             elif event.type == OK and event.f == "delete-topic":  # its next creation is another test
                 self._attempts.pop(("create-topic", event.key or ""), None)
 
@@ -231,6 +234,9 @@ class LateOperations(Consumer):
             if key in poll.unreached and (client, key) not in self._unreached:
                 self._unreached.add((client, key))
                 continue
+            previous, self._last_polls[client, key] = self._last_polls.get((client, key), 0), invocation.index
+            if self._may_be_overtaken(written, previous):
+                continue
             is_held_back = poll.isolation_level == READ_COMMITTED and logs.is_held_back(written, invocation)
             if poll.partitions is not None:
                 owners = self._read_by_owners.setdefault(key, Counter())
@@ -238,6 +244,14 @@ class LateOperations(Consumer):
                     owners[poll.consumer] += 1
             if poll.partitions is not None or not is_held_back:
                 self._polled[key][client] += 1
+
+    def _may_be_overtaken(self, written: ev.Produce, previous: int) -> bool:
+        """Whether retention has deleted the late write, or may have passed a consumer since its previous poll."""
+        deletion = self._state.timeline.last(NOW, ev.LogStart, key=written.key)
+        if deletion is None:
+            return False
+        offset = written.offset_at(len(written.records) - 1)
+        return deletion.index > previous or self._state.expiry_of(written.key, offset or 0) is not None
 
     def answered(self) -> list[str]:
         """Return the operation of each (operation, key) where an attempt succeeded."""
@@ -259,7 +273,7 @@ class LateOperations(Consumer):
         The number is None if these polls prove nothing, or if a client may not read the topic.
         Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
         too. So must one owner, if that is known; `GroupEventuallyConverges` checks that there is one. The first poll
-        that meets a dead connection does not count.
+        that meets a dead connection does not count, nor does one that retention may have overtaken.
         A `read_committed` poll cannot pass an open transaction; `NoHangingTransaction` checks that it ends.
         """
         for key, written in sorted(self._written.items()):

@@ -72,6 +72,10 @@ class Commitment(BaseChecker):
         self._ends[event.node, event.key, event.topic_id] = event.base_offset + len(event.records)
 
     @handles()
+    def _started_over(self, event: ev.LogReset) -> None:
+        self._ends[event.node, event.key, event.topic_id] = event.log_start_offset
+
+    @handles()
     def _position_changed(self, event: ev.LogOpened | ev.LogTruncate | ev.LeaderStart | ev.HighWatermark) -> None:
         key = event.key
         replica = (event.node, key, event.topic_id)

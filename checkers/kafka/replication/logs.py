@@ -285,7 +285,7 @@ class Replication(BaseChecker):
             return
         offset, cause = _difference(partition, ours, theirs, end)
         # A truncated log ends at its last batch, which is before the records that the member had compacted away.
-        while theirs.end <= offset < end and theirs.compacted.get(offset) is ours.entries[offset]:
+        while theirs.end <= offset < end and theirs.removed.get(offset) is ours.entries[offset]:
             offset += 1
         if offset >= end:
             return

@@ -296,7 +296,7 @@ class LiveCluster:
         )
 
     def records(self, topic: str) -> list[Record]:
-        """Return the committed records, partition after partition.
+        """Return the committed records, partition after partition. Those that have expired are among them.
 
         Each has `key`, `value`, `headers`, `partition` and `offset`. Raises InputError if a leader stays missing.
         A topic that does not exist yet has none. If it never comes to exist, and no pipeline has it, its name is taken

@@ -221,6 +221,7 @@ def check_application(
         "notes": [
             *execution.gateway.refusals(),
             *(() if run else execution.gateway.denials.lines),
+            *execution.context.unused_settings.lines(),
             *course.notes,
             *idle_service_notes(execution, course),
             *unaimed_notes(execution, course),

@@ -24,6 +24,7 @@ from fencepost.histories.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from fencepost.harness.advice.assessment import Plan
+    from fencepost.harness.cli.run_spec import RunOptions
 
 #: Shared options that `advise` does not offer, with their fixed values.
 _FIXED: dict[str, Any] = {
@@ -127,6 +128,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
 
     plan, is_short = _plan(options, jobs, form), form == "text" and not options["verbose"]
     asked = build_spec(options["first"], options, each_topic=True, prints_notes=not is_short, any_release=True)
+    asked = _without_retention(asked)
     given = asked.configuration
     assert given is not None
     release = releases.release_of(asked.spec.mode, options["kafka_version"], asked.release)
@@ -201,3 +203,18 @@ def _vouched(options: dict[str, Any]) -> set[FactName]:
             hint = did_you_mean(name, known, listed_by="fencepost advise --help")
             raise InputError(f"--assume {name}: there is no such fact; {hint}")
     return set(map(FactName, names))
+
+
+def _without_retention(asked: "RunOptions") -> "RunOptions":
+    """Take out what would delete records on purpose. A record that has expired could not show a loss."""
+    from fencepost.model.configuration.known import LOG_PROPERTIES
+
+    spec = asked.spec
+    unused = [name for name in spec.properties if name.startswith("log.retention.")]
+    unused += [name for name in spec.topic_config if name in LOG_PROPERTIES]
+    spec = replace(
+        spec,
+        properties={name: value for name, value in spec.properties.items() if name not in unused},
+        topic_config={name: value for name, value in spec.topic_config.items() if name not in unused},
+    )
+    return asked._replace(spec=spec, not_modelled=[*asked.not_modelled, *unused])

@@ -11,6 +11,7 @@ from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.security.mechanisms import MIN_ITERATIONS, SCRAM
 from fencepost.harness.wire.security.vault import FROM_PASSWORD, Stored, Vault
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, WireSpec
+from fencepost.harness.wire.unused_settings import UnusedSettings
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import definitions
@@ -34,6 +35,8 @@ class SharedContext:
     addresses: (application's host, broker) -> (host name, port).
     batches: the bytes of each batch that was sent, by its name.
     quota_entities: the model's (type, name) of each entity that has had a quota.
+    group_settings: the own settings of each group that has had any.
+    unused_settings: those that were accepted and change nothing.
     gaps: why the run does not show what Kafka would have done; see `note_gap`.
     users: those of the spec. Without any, there is no SASL.
     credentials: those of SCRAM, by user and mechanism.
@@ -49,12 +52,15 @@ class SharedContext:
         self.limits = spec.limits
         self.config = config.kafka
         self.versions = versions
-        defaults = {name: definitions("broker", self.release.name)[name].default for name in WIRE_PROPERTIES}
+        known = definitions("broker", self.release.name)
+        defaults = {name: known[name].default for name in WIRE_PROPERTIES if name in known}
         self.properties = {**config.properties, **defaults, **spec.properties}
         self.given = (*spec.run.properties, *spec.properties)
         self.addresses: dict[tuple[int, int], tuple[str, int]] = {}
         self.batches: dict[str, bytes] = {}
         self.quota_entities: dict[tuple[str, str], None] = {}
+        self.group_settings: dict[str, dict[str, str]] = {}
+        self.unused_settings = UnusedSettings()
         self.gaps: list[str] = []
         self.users = tuple(spec.users)
         self.credentials = {(user, one): Stored(MIN_ITERATIONS, FROM_PASSWORD) for user in self.users for one in SCRAM}

@@ -8,7 +8,7 @@ import struct
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from fencepost.harness.wire.codec.compression import decompress
+from fencepost.harness.wire.codec.compression import compress, decompress
 from fencepost.harness.wire.codec.writer import write_varint
 from fencepost.histories.errors import InputError
 
@@ -87,6 +87,15 @@ def assembled(header: BatchHeader, records: bytes) -> bytes:
     checksum = crc32c(records, crc32c(_HEADER.pack(*header)[_CHECKED_POSITION:]))
     length = HEADER_BYTES - LOG_OVERHEAD_BYTES + len(records)
     return _HEADER.pack(*header._replace(length=length, checksum=checksum)) + records
+
+
+def recompressed(batch: bytes, codec: int, max_bytes: int) -> bytes:
+    """Return the batch with another codec, or itself if it has that. Raises the errors of `decompress`."""
+    header = read_header(batch)
+    if header.attributes & CODEC_BITS == codec:
+        return batch
+    records = decompress(header.attributes & CODEC_BITS, batch[HEADER_BYTES:], max_bytes)
+    return assembled(header._replace(attributes=header.attributes & ~CODEC_BITS | codec), compress(codec, records))
 
 
 def encoded(header: BatchHeader, records: Sequence[ClientRecord]) -> bytes:

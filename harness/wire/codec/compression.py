@@ -1,10 +1,12 @@
-"""Decompresses the records of a batch, with a limit on the result. Each codec's package is imported on first use."""
+"""The codecs of batches. Decompression has a limit on its result. Each codec's package is imported on first use."""
 
 import struct
 import zlib
 from collections.abc import Callable
 
 NONE, GZIP, SNAPPY, LZ4, ZSTD = range(5)
+#: By the values of a topic's compression.type.
+NAMED_CODECS = {"uncompressed": NONE, "gzip": GZIP, "snappy": SNAPPY, "lz4": LZ4, "zstd": ZSTD}
 
 #: The Java client frames Snappy blocks as the library xerial does: this magic, two versions, then each block's length.
 _XERIAL, _XERIAL_HEADER_BYTES = b"\x82SNAPPY\x00", 16
@@ -92,3 +94,23 @@ def _zstd(data: bytes, max_bytes: int) -> bytes:
 
 #: Each function stops soon after it has `max_bytes`.
 _CODECS: dict[int, Callable[[bytes, int], bytes]] = {GZIP: _gzip, SNAPPY: _snappy, LZ4: _lz4, ZSTD: _zstd}
+
+
+def compress(codec: int, data: bytes) -> bytes:
+    """Return the data as a broker compresses it, at the codec's default level."""
+    if codec == GZIP:
+        return zlib.compress(data, wbits=31)
+    if codec == SNAPPY:
+        import cramjam
+
+        block = bytes(cramjam.snappy.compress_raw(data))
+        return _XERIAL + struct.pack(">iiI", 1, 1, len(block)) + block
+    if codec == LZ4:
+        import lz4.frame
+
+        return bytes(lz4.frame.compress(data, block_linked=False, store_size=False))
+    if codec == ZSTD:
+        import zstandard
+
+        return zstandard.ZstdCompressor().compress(data)
+    return data

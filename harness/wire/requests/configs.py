@@ -1,7 +1,8 @@
-"""DescribeConfigs (32), AlterConfigs (33) and IncrementalAlterConfigs (44), for topics and brokers.
+"""DescribeConfigs (32), AlterConfigs (33) and IncrementalAlterConfigs (44), for topics, brokers and groups.
 
-Every valid setting is stored, but only those in `_BROKER_DEFAULTS` and the model's own have an effect. The settings of
-one resource are validated together and then changed one by one, where Kafka changes them in one record batch.
+Every valid setting is stored, and the result names those without an effect (`unused_settings`). The settings of one
+resource are validated together and then changed one by one, where Kafka changes them in one record batch. Those of a
+group count on all brokers at once.
 """
 
 from collections import Counter
@@ -10,47 +11,40 @@ from typing import Any
 
 from fencepost.harness.wire.broker.api import Change, Described, api
 from fencepost.harness.wire.broker.call import Call, Refusal, error_values
+from fencepost.harness.wire.broker.settings import (
+    Setting,
+    Source,
+    Synonym,
+    broker_setting,
+    group_setting,
+    topic_setting,
+)
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.model.configuration.known import (
-    RELEASES,
-    TOPIC_PROPERTIES,
-    Definition,
-    definitions,
-    is_public,
-    server_fields,
-)
+from fencepost.model.configuration.known import LOG_PROPERTIES, definitions, is_public, server_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError
+from fencepost.model.configuration.resource_settings import check_group, check_topic
 from fencepost.model.configuration.values import check_defined
 from fencepost.model.controller.configuration_control import is_legal_topic_name
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest
 
-_RELEASE = RELEASES[-1]
-_RESOURCE_TYPES = {2: "topic", 4: "broker"}
-#: The sources of a value, from the one that takes precedence.
-_OF_TOPIC, _OF_BROKER, _OF_CLUSTER, _STATIC, _DEFAULT = range(1, 6)
+_RESOURCE_TYPES = {2: "topic", 4: "broker", 32: "group"}
 _SET, _DELETE, _APPEND, _SUBTRACT = range(4)
 _TYPES = ("unknown", "boolean", "string", "int", "short", "long", "double", "list", "class", "password")
-#: topic config -> the broker property that is its default
-_BROKER_DEFAULTS = {
-    **TOPIC_PROPERTIES,
-    "max.message.bytes": "message.max.bytes",
-    "cleanup.policy": "log.cleanup.policy",
-    "message.timestamp.type": "log.message.timestamp.type",
-    "message.timestamp.before.max.ms": "log.message.timestamp.before.max.ms",
-    "message.timestamp.after.max.ms": "log.message.timestamp.after.max.ms",
-}
-#: The properties that describe a broker, from the fields of its endpoint.
-_OF_NODE = {
-    "node.id": "{node_id}",
-    "broker.id": "{node_id}",
-    **dict.fromkeys(("listeners", "advertised.listeners"), "PLAINTEXT://{host}:{port}"),
-}
+#: The endings of the settings that Kafka takes, but describes only if they are set.
+_INTERNAL = (
+    "internal.segment.bytes",
+    ".assignor.offload.enable",
+    ".acceptable.recovery.lag",
+    ".num.warmup.replicas",
+    ".task.offset.interval.ms",
+)
 #: The broker properties that can change while a broker runs, by their beginning (DynamicBrokerConfig).
 _DYNAMIC = (
     "log.",
     "message.max.bytes",
+    "max.decompressed.message.bytes",
     "min.insync.replicas",
     "unclean.leader.election.enable",
     "compression.",
@@ -72,79 +66,51 @@ _THROTTLES = (
     "replica.alter.log.dirs.io.max.bytes.per.second",
 )
 
-#: (name, value, source) of each place that sets a config, from the one that takes precedence.
-_Synonyms = list[tuple[str, str | None, int]]
 
-
-def topic_config(call: Call, topic: str, name: str) -> str:
-    """Return the value of a topic's setting that is in effect."""
-    return _topic_synonyms(call, name, call.image.config("topic", topic, name))[0][1] or ""
-
-
-def _topic_synonyms(call: Call, name: str, own: str | None) -> _Synonyms:
-    synonyms: _Synonyms = [] if own is None else [(name, own, _OF_TOPIC)]
-    if name in _BROKER_DEFAULTS:
-        synonyms += [one for one in _broker_synonyms(call, _BROKER_DEFAULTS[name]) if one[2] != _DEFAULT]
-    return [*synonyms, (_BROKER_DEFAULTS.get(name, name), _default(definitions("topic", _RELEASE)[name]), _DEFAULT)]
-
-
-def _broker_synonyms(call: Call, name: str) -> _Synonyms:
-    context, definition = call.context, definitions("broker", _RELEASE).get(name)
-    static = None if name not in _OF_NODE else _OF_NODE[name].format(**call.endpoint(call.node.node_id))
-    if name == "broker.rack":
-        static = call.process.racks.get(call.node.node_id)
-    places = (
-        (call.image.config("broker", str(call.node.node_id), name), _OF_BROKER),
-        (call.image.config("broker", "", name), _OF_CLUSTER),
-        (context.properties.get(name) if name in context.given else static, _STATIC),
-    )
-    return [
-        *((name, value, source) for value, source in places if value is not None),
-        (name, None if definition is None else _default(definition), _DEFAULT),
-    ]
-
-
-def _default(definition: Definition) -> str | None:
-    return definition.default if definition.default or definition.kind == "list" else None
-
-
-def _entry(scope: str, name: str, synonyms: _Synonyms, with_synonyms: bool) -> Values:
-    definition = definitions(scope, _RELEASE).get(name)
+def _entry(call: Call, scope: str, name: str, setting: Setting, with_synonyms: bool) -> Values:
+    definition = definitions(scope, call.context.release.name).get(name)
     is_sensitive = definition is not None and definition.kind == "password"
+    synonyms = setting.synonyms if with_synonyms and not is_sensitive else ()
     return {
         "name": name,
-        "value": None if is_sensitive else synonyms[0][1],
-        "config_source": synonyms[0][2],
+        "value": None if is_sensitive else setting.value,
+        "config_source": int(setting.source),
         "read_only": scope == "broker" and not name.startswith((*_DYNAMIC, *_THROTTLES)),
         "is_sensitive": is_sensitive,
         "config_type": 0 if definition is None else _TYPES.index(definition.kind),
-        "synonyms": [
-            {"name": other, "value": value, "source": source}
-            for other, value, source in synonyms
-            if with_synonyms and not is_sensitive
-        ],
+        "synonyms": [{"name": other, "value": value, "source": int(source)} for other, value, source in synonyms],
     }
 
 
-def described_topic_configs(call: Call, own: Mapping[str, str], with_synonyms: bool = False) -> list[Values]:
-    """Return all settings of a topic that sets `own`."""
-    names = [name for name in definitions("topic", _RELEASE) if not name.startswith("internal.")]
-    return [_entry("topic", name, _topic_synonyms(call, name, own.get(name)), with_synonyms) for name in names]
+def described_configs(call: Call, scope: str, own: Mapping[str, str], with_synonyms: bool = False) -> list[Values]:
+    """Return all settings of a topic or a group that sets `own`."""
+    setting_of = topic_setting if scope == "topic" else group_setting
+    return [
+        _entry(call, scope, name, setting_of(call, name, own.get(name)), with_synonyms)
+        for name in definitions(scope, call.context.release.name)
+        if name in own or not name.endswith(_INTERNAL)
+    ]
 
 
 def _own_configs(call: Call, resource_type: str, name: str) -> dict[str, str]:
+    if resource_type == "group":
+        return call.context.group_settings.get(name, {})
     return {key[2]: value for key, value in call.image.configs.items() if key[:2] == (resource_type, name)}
 
 
 def _resource_error(call: Call, resource: Message, operation: str) -> Refusal | None:
     resource_type, name = _RESOURCE_TYPES.get(resource.resource_type), resource.resource_name
-    if resource_type is None:
-        return Refusal(errors.INVALID_REQUEST, "the simulated cluster has configs only for topics and brokers")
+    if resource_type is None or not definitions(resource_type, call.context.release.name):
+        return Refusal(errors.INVALID_REQUEST, "this cluster has no configs for that type of resource")
     if resource_type == "broker":
         if not call.may(operation):
             return Refusal(errors.CLUSTER_AUTHORIZATION_FAILED)
         is_here = name in ("", str(call.node.node_id))
         return None if is_here else Refusal(errors.INVALID_REQUEST, f"this is broker {call.node.node_id}")
+    if resource_type == "group":
+        if not call.may(operation, "group", name):
+            return Refusal(errors.GROUP_AUTHORIZATION_FAILED)
+        return None if name else Refusal(errors.INVALID_REQUEST, "the name of the group is empty")
     if not call.may(operation, "topic", name):
         return Refusal(errors.TOPIC_AUTHORIZATION_FAILED)
     if not is_legal_topic_name(name):
@@ -172,37 +138,49 @@ def handle_describe(call: Call) -> None:
 def _entries(call: Call, resource: Message, with_synonyms: bool) -> list[Values]:
     resource_type = _RESOURCE_TYPES[resource.resource_type]
     own = _own_configs(call, resource_type, resource.resource_name)
-    if resource_type == "topic":
-        return described_topic_configs(call, own, with_synonyms)
-    if not resource.resource_name:
-        return [_entry("broker", name, [(name, value, _OF_CLUSTER)], with_synonyms) for name, value in own.items()]
-    names = dict.fromkeys((*definitions("broker", _RELEASE), *_own_configs(call, "broker", ""), *own))
-    return [_entry("broker", name, _broker_synonyms(call, name), with_synonyms) for name in names]
+    if resource_type != "broker":
+        return described_configs(call, resource_type, own, with_synonyms)
+    if resource.resource_name:
+        names = (*definitions("broker", call.context.release.name), *_own_configs(call, "broker", ""), *own)
+        # Unlike a topic, a broker shows no value for a time that is set only in another unit.
+        found = {name: broker_setting(call, name).synonyms for name in names}
+        settings = {name: Setting(places[0].value if places else None, places) for name, places in found.items()}
+    else:
+        settings = {name: Setting(value, [Synonym(name, value, Source.CLUSTER)]) for name, value in own.items()}
+    return [_entry(call, "broker", name, setting, with_synonyms) for name, setting in settings.items()]
 
 
-def topic_config_error(name: str, value: str | None) -> Refusal | None:
-    """Return the error if Kafka would refuse this setting of a topic."""
-    if value is None or name not in definitions("topic", _RELEASE):
-        return Refusal(errors.INVALID_CONFIG, f"{name}: a topic has no such config, or the value is null")
-    return _value_error("topic", name, value)
+def settings_error(call: Call, scope: str, own: Mapping[str, str | None]) -> Refusal | None:
+    """Return the error if the release refuses a topic or a group with these settings."""
+    given = {name: value for name, value in own.items() if value is not None}
+    if len(given) < len(own):
+        return Refusal(errors.INVALID_CONFIG, "the value of a config is null")
 
+    def broker_value(name: str) -> str | None:
+        return broker_setting(call, name).value
 
-def _value_error(scope: str, name: str, value: str) -> Refusal | None:
-    definition = definitions(scope, _RELEASE).get(name)
     try:
-        if definition is not None and not name.endswith(".throttled.replicas"):
-            check_defined(Property(name, value.strip(), "config"), definition)
+        if scope == "topic":
+            check_topic(given, call.context.release.name, call.context.mode, broker_value, "config")
+        else:
+            check_group(given, call.context.release.name, broker_value, "config")
     except PropertyError as error:
-        return Refusal(errors.INVALID_CONFIG if scope == "topic" else errors.INVALID_REQUEST, f"{error!s:.1000}")
+        return Refusal(errors.INVALID_CONFIG, f"{error!s:.1000}")
     return None
 
 
-def _broker_config_error(name: str, value: str) -> Refusal | None:
-    if name in definitions("broker", _RELEASE) and not (name.startswith(_DYNAMIC) and is_public(name)):
+def _broker_config_error(call: Call, name: str, value: str) -> Refusal | None:
+    definition = definitions("broker", call.context.release.name).get(name)
+    if definition is not None and not (name.startswith(_DYNAMIC) and is_public(name)):
         return Refusal(errors.INVALID_REQUEST, f"{name} cannot be changed while the broker runs")
-    if name in server_fields():
+    if name in server_fields() and name not in LOG_PROPERTIES.values():
         return Refusal(errors.INVALID_REQUEST, f"the simulated cluster reads {name} only when it starts")
-    return _value_error("broker", name, value)
+    try:
+        if definition is not None:
+            check_defined(Property(name, value, "config"), definition)
+    except PropertyError as error:
+        return Refusal(errors.INVALID_REQUEST, f"{error!s:.1000}")
+    return None
 
 
 def _topic_change(request: AdminRequest) -> Described | None:
@@ -227,10 +205,23 @@ def handle_alter(call: Call) -> None:
         if isinstance(changes, Refusal):
             requests[position, None] = changes
         elif not call.request.validate_only:
-            where = {"resource_type": _RESOURCE_TYPES[resource.resource_type], "resource_name": resource.resource_name}
-            for name, value in changes.items():
-                requests[position, name] = call.admin_request("alter-config", **where, key=name, value=value)
+            requests |= {(position, name): request for name, request in _apply(call, resource, changes).items()}
     call.ask_all(requests, _respond_alter)
+
+
+def _apply(call: Call, resource: Message, changes: Mapping[str, str | None]) -> dict[str, AdminRequest]:
+    """Change the settings of a group. For a topic or a broker, return the model's request for each setting."""
+    scope, name = _RESOURCE_TYPES[resource.resource_type], resource.resource_name
+    call.context.unused_settings.note(scope, (key for key, value in changes.items() if value is not None))
+    if scope == "group":
+        call.context.group_settings[name] = _after(_own_configs(call, scope, name), changes)
+        return {}
+    where = {"resource_type": scope, "resource_name": name}
+    return {key: call.admin_request("alter-config", **where, key=key, value=value) for key, value in changes.items()}
+
+
+def _after(own: Mapping[str, str], changes: Mapping[str, str | None]) -> dict[str, str]:
+    return {name: value for name, value in {**own, **changes}.items() if value is not None}
 
 
 def _changes(call: Call, resource: Message) -> dict[str, str | None] | Refusal:
@@ -246,15 +237,15 @@ def _changes(call: Call, resource: Message) -> dict[str, str | None] | Refusal:
         if value is None or operation not in (_SET, _APPEND, _SUBTRACT):
             return Refusal(errors.INVALID_REQUEST, f"{name}: the value is null, or the operation is not known")
         if operation != _SET:
-            definition = definitions(scope, _RELEASE).get(name)
+            definition = definitions(scope, call.context.release.name).get(name)
             if definition is None or definition.kind != "list":
                 return Refusal(errors.INVALID_CONFIG, f"{name} is not a list")
             old, given = _items(own.get(name, definition.default)), _items(value)
             value = ",".join(dict.fromkeys(old + given) if operation == _APPEND else (x for x in old if x not in given))
-        if refusal := (topic_config_error if scope == "topic" else _broker_config_error)(name, value):
-            return refusal
         changes[name] = value.strip()
-    return changes
+        if scope == "broker" and (refusal := _broker_config_error(call, name, value.strip())):
+            return refusal
+    return changes if scope == "broker" else settings_error(call, scope, _after(own, changes)) or changes
 
 
 def _items(text: str) -> list[str]:

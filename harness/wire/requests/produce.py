@@ -1,7 +1,4 @@
-"""Produce (0). Source: KafkaApis.handleProduceRequest, UnifiedLog.analyzeAndValidateRecords, LogValidator.
-
-Not modelled: a topic's compression.type. A batch keeps the codec of its producer.
-"""
+"""Produce (0). Source: KafkaApis.handleProduceRequest, UnifiedLog.analyzeAndValidateRecords, LogValidator."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -28,15 +25,16 @@ from fencepost.harness.wire.broker.partitions import (
     named,
     unknown_topic_error,
 )
+from fencepost.harness.wire.broker.settings import topic_config
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec import batches
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, InvalidRecordsError
-from fencepost.harness.wire.codec.compression import ZSTD, DecompressionError, TooLargeError
+from fencepost.harness.wire.codec.compression import NAMED_CODECS, ZSTD, DecompressionError, TooLargeError
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.harness.wire.requests.configs import topic_config
 from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.client.classification import PRODUCE, is_definite
+from fencepost.model.configuration.modelled import NEVER
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import ProduceRequest
 from fencepost.model.protocol.records import Payload
@@ -44,6 +42,7 @@ from fencepost.model.protocol.records import Payload
 INVALID_RECORD = "INVALID_RECORD"
 _TOO_LARGE = "MESSAGE_TOO_LARGE"
 _WRONG_TIME = "INVALID_TIMESTAMP"
+_DECOMPRESSED = "max.decompressed.message.bytes"
 _NO_TIMESTAMP = -1
 #: The first version with KAFKA_STORAGE_ERROR.
 _STORAGE_VERSION = 4
@@ -172,12 +171,21 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
         raise _RefusedError(call.broker.replica_manager.missing_error(*partition.key))
     _check_header(call, partition.topic, batch, header)
     records = _records(call, batch, header)
-    if call.broker.replica_manager.cleaner.is_compacted(partition.topic):
+    settings = call.broker.replica_manager.log_settings.of(partition.topic)
+    if header.attributes & batches.CODEC_BITS and (most := topic_config(call, partition.topic, _DECOMPRESSED)):
+        are_larger = [len(one.key or b"") + len(one.value or b"") > int(most) for one in records]
+        _check_records(INVALID_RECORD, f"is larger than {_DECOMPRESSED}", are_larger)
+    if settings.compacts:
         _check_records(INVALID_RECORD, "has no key, and the topic is compacted", [one.key is None for one in records])
         append.keys = tuple(record.key for record in records)
         append.values = tuple(None if record.value is None else "" for record in records)
     batch, max_timestamp_ms = _with_timestamps(call, partition.topic, batch, records)
-    append.payload = Payload(data.batch, batch, len(records), call.context.log_time_us(max_timestamp_ms))
+    batch = _with_codec(call, partition.topic, batch)
+    if len(batch) > settings.segment_bytes:
+        raise _RefusedError("RECORD_LIST_TOO_LARGE", "the batch is larger than segment.bytes")
+    has_timestamps = max_timestamp_ms != _NO_TIMESTAMP
+    time_us = call.context.log_time_us(max_timestamp_ms) if has_timestamps else call.node.wall_us
+    append.payload = Payload(data.batch, batch, len(records), time_us, has_timestamps)
     return append
 
 
@@ -242,6 +250,24 @@ def _check_records(error: str, problem: str, are_wrong: list[bool]) -> None:
         raise _RefusedError(error, f"record {wrong[0]} of the batch {problem}", wrong)
 
 
+def _with_codec(call: Call, topic: str, batch: bytes) -> bytes:
+    """Return the batch with the topic's compression.type. It must still fit."""
+    codec = NAMED_CODECS.get(topic_config(call, topic, "compression.type"))
+    if codec is None:
+        return batch
+    batch = batches.recompressed(batch, codec, call.context.limits.decompressed_bytes)
+    if len(batch) > int(topic_config(call, topic, "max.message.bytes")):
+        raise _RefusedError(_TOO_LARGE)
+    return batch
+
+
+def _timestamp_limit_ms(call: Call, topic: str, name: str) -> int:
+    """Before Kafka 4.0, an older setting counts for a side that has no limit of its own (KIP-937)."""
+    limit_ms = int(topic_config(call, topic, name))
+    both_ms = topic_config(call, topic, "message.timestamp.difference.max.ms")
+    return int(both_ms) if both_ms and limit_ms == NEVER else limit_ms
+
+
 def _with_timestamps(call: Call, topic: str, batch: bytes, records: list[ClientRecord]) -> tuple[bytes, int]:
     """Check the records' times. Return the batch with the topic's timestamp type and its maximum timestamp."""
     header, now_ms = batches.read_header(batch), call.context.real_ms(call.node.wall_us)
@@ -250,8 +276,8 @@ def _with_timestamps(call: Call, topic: str, batch: bytes, records: list[ClientR
         _check_records(_WRONG_TIME, "has the timestamp type LogAppendTime, which only a broker may set", are_marked)
         wanted = header._replace(attributes=header.attributes | batches.LOG_APPEND_TIME, max_timestamp_ms=now_ms)
     else:
-        first_ms = max(-(1 << 63), now_ms - int(topic_config(call, topic, "message.timestamp.before.max.ms")))
-        last_ms = min((1 << 63) - 1, now_ms + int(topic_config(call, topic, "message.timestamp.after.max.ms")))
+        first_ms = max(-(1 << 63), now_ms - _timestamp_limit_ms(call, topic, "message.timestamp.before.max.ms"))
+        last_ms = min((1 << 63) - 1, now_ms + _timestamp_limit_ms(call, topic, "message.timestamp.after.max.ms"))
         times_ms = [record.timestamp_ms for record in records]
         are_outside = [not first_ms <= time_ms <= last_ms and time_ms != _NO_TIMESTAMP for time_ms in times_ms]
         _check_records(_WRONG_TIME, "has a timestamp outside the topic's range", are_outside)
@@ -302,7 +328,7 @@ def _success(call: Call, partition: Named, request: ProduceRequest, base_offset:
         "error_code": None,
         "base_offset": base_offset,
         "log_append_time": header.max_timestamp_ms if has_time else -1,
-        "log_start_offset": -1 if replica is None else replica.log.deleted_offset,
+        "log_start_offset": -1 if replica is None else replica.log.start_offset,
     }
 
 
@@ -316,4 +342,4 @@ def _error(call: Call, partition: Named, response: Any, endpoints: dict[int, Val
     if isinstance(response, Refusal):
         wrong = [{"batch_index": one, "batch_index_error_message": response.message} for one in response.records]
         return {**values, "error_message": response.message, "record_errors": wrong}
-    return {**values, "log_start_offset": -1 if replica is None else replica.log.deleted_offset}
+    return {**values, "log_start_offset": -1 if replica is None else replica.log.start_offset}

@@ -14,7 +14,7 @@ from fencepost.harness.wire.broker.call import Call, Refusal, error_values
 from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS, METADATA_TOPIC
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values, without
-from fencepost.harness.wire.requests.configs import described_topic_configs, topic_config_error
+from fencepost.harness.wire.requests.configs import described_configs, settings_error
 from fencepost.model.controller.configuration_control import is_legal_topic_name
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
@@ -93,7 +93,7 @@ def _request(call: Call, topic: Message, added: int) -> AdminRequest | Refusal:
         name=topic.name,
         partitions=topic.num_partitions,
         replication_factor=topic.replication_factor,
-        configs={config.name: config.value for config in topic.configs},
+        configs={config.name: config.value.strip() for config in topic.configs if config.value is not None},
         assignments=[list(one.broker_ids) for one in sorted(topic.assignments, key=_partition_index)],
         validate_only=call.request.validate_only,
     )
@@ -119,9 +119,8 @@ def _creation_error(call: Call, topic: Message) -> Refusal | None:
     for other in call.image.topics:
         if other.replace(".", "_") == name.replace(".", "_"):
             return Refusal(errors.INVALID_TOPIC_EXCEPTION, f"the name collides with that of the topic {other}")
-    for config in topic.configs:
-        if (refusal := topic_config_error(config.name, config.value)) is not None:
-            return refusal
+    if (refusal := settings_error(call, "topic", {config.name: config.value for config in topic.configs})) is not None:
+        return refusal
     if topic.assignments and (topic.num_partitions, topic.replication_factor) != (-1, -1):
         return Refusal(errors.INVALID_REQUEST, "with an assignment, the numbers of partitions and replicas must be -1")
     if sorted(map(_partition_index, topic.assignments)) != list(range(len(topic.assignments))):
@@ -141,7 +140,10 @@ def _created(call: Call, topic: Message, response: Any) -> Values:
         return error_values(response)
     topic_id = response.result.get("topic_id")
     factor = len(topic.assignments[0].broker_ids) if topic.assignments else topic.replication_factor
-    configs = described_topic_configs(call, {config.name: config.value for config in topic.configs})
+    own = {config.name: config.value for config in topic.configs}
+    configs = described_configs(call, "topic", own)
+    if not call.request.validate_only:
+        call.context.unused_settings.note("topic", own)
     return {
         "topic_id": topic_id and call.context.uuid_of(topic_id),
         "num_partitions": _partition_count(call, topic),

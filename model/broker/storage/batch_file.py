@@ -4,7 +4,7 @@ A batch has one checksum. So a truncation, a power loss or a corruption that hit
 After compaction there can be gaps between batches.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from operator import attrgetter
 
 from fencepost.model.kernel.disk import LogFile
@@ -14,13 +14,18 @@ _END_OFFSET = attrgetter("end_offset")
 
 
 class BatchFile(LogFile[RecordBatch]):
-    """A log of whole batches, in the order of their offsets. deleted_offset: its log start offset checkpoint."""
+    """A log of whole batches, in the order of their offsets. The first one may begin below `start_offset`.
 
-    __slots__ = ("deleted_offset",)
+    segment_starts: the first offset of each segment after the oldest.
+    deleted: the batches that were below the start. They stand for Kafka's snapshots of producers, and are never served.
+    """
+
+    __slots__ = ("deleted", "segment_starts")
 
     def __init__(self, dirty_expire_us: int) -> None:
         super().__init__(dirty_expire_us)
-        self.deleted_offset = 0
+        self.segment_starts: list[int] = []
+        self.deleted: list[RecordBatch] = []
 
     @property
     def end_offset(self) -> int:
@@ -37,14 +42,25 @@ class BatchFile(LogFile[RecordBatch]):
         return entry.base_offset
 
     def truncate_to(self, end_offset: int) -> None:
-        """Drop every batch that has an offset at or above `end_offset`."""
+        """Drop every batch that has an offset at or above `end_offset`. Below the start, the log starts there."""
         del self.entries[self.index_of(end_offset) :]
+        if end_offset < self.start_offset:
+            del self.deleted[bisect_right(self.deleted, end_offset, key=_END_OFFSET) :]
+            self.start_offset = end_offset
+        del self.segment_starts[bisect_left(self.segment_starts, self.end_offset) :]
         self._note_truncation(self.end_offset)
 
     def delete_before(self, start_offset: int) -> None:
         """Drop every batch that lies wholly below `start_offset`."""
-        del self.entries[: self.index_of(start_offset)]
+        count = self.index_of(start_offset)
+        self.deleted += self.entries[:count]
+        del self.entries[:count]
+        del self.segment_starts[: bisect_right(self.segment_starts, start_offset)]
         self._note_start(start_offset)
+
+    def reset(self, start_offset: int) -> None:
+        super().reset(start_offset)
+        self.segment_starts, self.deleted = [], []
 
     def replace_start(self, end_offset: int, batches: list[RecordBatch]) -> None:
         """Replace the batches below `end_offset`, which must end one, atomically and durably."""

@@ -50,8 +50,9 @@ class Compaction:
         return kept
 
     def _index(self) -> None:
-        first_offsets = {each.first_offset for each in self._log.transactions.aborted}
-        aborting: set[int] = set()
+        aborted, start_offset = self._log.transactions.aborted, self._batches[0].base_offset
+        first_offsets = {each.first_offset for each in aborted}
+        aborting = {each.producer_id for each in aborted if each.first_offset < start_offset <= each.marker_offset}
         for batch in self._batches:
             if batch.base_offset in first_offsets:
                 aborting.add(batch.producer_id)

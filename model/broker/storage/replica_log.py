@@ -3,12 +3,19 @@
 Appends go to the page cache, and are synced only if flush.messages or flush.ms require it; durability comes from
 replication. So a power loss drops the unsynced tail, and a process crash drops nothing. The epoch cache is
 checkpointed, and is truncated to the log end when the log is opened.
+
+The cache keeps the epochs below the log start, which Kafka's does not. So a follower that has diverged there is found
+out; in Kafka it keeps those records, below its own start. A new start offset is durable at once, and the batches below
+it no longer count for the size of their segment.
 """
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Sequence
+from itertools import chain
 
 from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.broker.storage.producer_state import ProducerState
+from fencepost.model.broker.storage.segments import Segment
 from fencepost.model.broker.storage.transaction_index import TransactionIndex
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.data import FetchRequest
@@ -27,12 +34,13 @@ class ReplicaLog:
     """
 
     __slots__ = (
+        "_active_bytes",
+        "_active_since_us",
         "_checkpoint",
         "_checkpoint_name",
         "_file",
         "_node",
         "compacted_end",
-        "deleted_offset",
         "end_offset",
         "epochs",
         "fetch_request",
@@ -51,6 +59,8 @@ class ReplicaLog:
         assert isinstance(file, BatchFile)
         self._file = file
         self.fetch_request: FetchRequest | None = None
+        #: The size of the active segment, and the timestamp of its first batch.
+        self._active_bytes = self._active_since_us = 0
         self._replay()
         self._checkpoint_name = f"leader-epoch-checkpoint/{name}"
         self._checkpoint = node.disk.cell(self._checkpoint_name, ())
@@ -71,7 +81,7 @@ class ReplicaLog:
     @property
     def start_epoch(self) -> int:
         """The epoch at the log's start, -1 if the cache does not reach back to it."""
-        return self.epochs[0][0] if self.epochs and self.epochs[0][1] <= self.start_offset else -1
+        return next((epoch for epoch, start in reversed(self.epochs) if start <= self.start_offset), -1)
 
     @property
     def durable_epochs(self) -> tuple[tuple[int, int], ...]:
@@ -85,12 +95,24 @@ class ReplicaLog:
         """Return whether the disk refuses writes. The broker then halts soon (LogManager.handleLogDirFailure)."""
         return self._node.disk.write_fails(self.name)
 
+    def roll_if_due(self, batch: RecordBatch, segment_bytes: int, segment_us: int) -> None:
+        """Begin a new segment if the batch would make the active one too large or too old (LogSegment.shouldRoll)."""
+        if self._active_bytes and (
+            self._active_bytes + batch.size_bytes > segment_bytes
+            or batch.max_timestamp_us - self._active_since_us > segment_us
+        ):
+            self._file.segment_starts.append(batch.base_offset)
+            self._active_bytes = 0
+
     def append(self, batch: RecordBatch) -> None:
         """Append one batch, and add its epoch to the cache if the epoch has changed."""
         if batch.leader_epoch != self.latest_epoch:
             self.assign_epoch(batch.leader_epoch, batch.base_offset)
         self._file.append(self._node.now_us, batch)
         self.end_offset, self.fetch_request = batch.end_offset, None
+        if not self._active_bytes:
+            self._active_since_us = batch.max_timestamp_us
+        self._active_bytes += batch.size_bytes
         if batch.producer_id >= 0:
             self._learn(batch)
 
@@ -103,12 +125,18 @@ class ReplicaLog:
         """Derive the producers and transactions from the file. A transaction whose marker is gone is open again."""
         self.start_offset, self.end_offset = self._file.start_offset, self._file.end_offset
         self.compacted_end, self.fetch_request = 0, None
-        self.deleted_offset = self._file.deleted_offset = min(self._file.deleted_offset, self.end_offset)
+        self._measure_active_segment()
         self.producers = ProducerState()
         self.transactions = TransactionIndex()
-        for batch in self._file.entries:
+        for batch in chain(self._file.deleted, self._file.entries):
             if batch.producer_id >= 0:
                 self._learn(batch)
+
+    def _measure_active_segment(self) -> None:
+        file = self._file
+        active = file.entries[file.index_of(file.segment_starts[-1]) :] if file.segment_starts else file.entries
+        self._active_bytes = sum(batch.size_bytes for batch in active)
+        self._active_since_us = active[0].max_timestamp_us if active else 0
 
     @property
     def unflushed(self) -> int:
@@ -162,20 +190,17 @@ class ReplicaLog:
         self._replay()
         self.producers, self.compacted_end = producers, end_offset
 
-    def delete_records(self, offset: int) -> None:
-        """Raise `deleted_offset`, below which consumers read nothing (DeleteRecords, KIP-107).
+    def delete_before(self, start_offset: int) -> None:
+        """Raise the log start offset. Producers and transactions outlive their records (KAFKA-7190)."""
+        self._file.delete_before(start_offset)
+        self.start_offset, self.fetch_request = start_offset, None
+        self._measure_active_segment()
 
-        That is Kafka's log start offset. Here the batches stay, and followers still copy them.
-        """
-        if offset > self.deleted_offset:
-            self.deleted_offset = self._file.deleted_offset = offset
-            self.fetch_request = None
-
-    def reset(self, start_offset: int) -> None:
-        """Empty the log and restart it at `start_offset`."""
+    def reset(self, start_offset: int, epochs: Sequence[tuple[int, int]]) -> None:
+        """Empty the log, forget its producers, and restart it at `start_offset`. epochs: those that began below it."""
         self._file.reset(start_offset)
         self._replay()
-        self.epochs.clear()
+        self.epochs = list(epochs)
         self._write_checkpoint()
 
     def delete(self) -> None:
@@ -223,6 +248,20 @@ class ReplicaLog:
     def batches(self) -> list[RecordBatch]:
         """Everything in the log."""
         return self._file.entries
+
+    def deleted_batches(self) -> list[RecordBatch]:
+        """The batches that this replica has had below its start, since it last started over."""
+        return self._file.deleted
+
+    def segments(self, from_offset: int = 0) -> Iterator[Segment]:
+        """Yield the segments that have batches, oldest first, without the batches below `from_offset`."""
+        file = self._file
+        first = file.index_of(from_offset)
+        for end_offset in (*file.segment_starts[bisect_right(file.segment_starts, from_offset) :], self.end_offset):
+            following = file.index_of(end_offset)
+            if first < following:
+                yield Segment(file.entries[first:following], end_offset, end_offset == self.end_offset)
+            first = following
 
     def batches_below(self, offset: int) -> int:
         """Return the number of batches that lie wholly below the offset."""

@@ -1,8 +1,11 @@
 """The simulated broker gives the responses that a real one gave. tests/conformance/test_wire.py checks those."""
 
+from collections.abc import Callable
+
 import pytest
 from wire_cluster import assert_valid
-from wire_exchanges import EXCHANGES, stored_lines
+from wire_exchanges import EXCHANGES, settings, stored_lines
+from wire_exchanges.peer import Peer
 from wire_peer import SimulatedPeer
 
 ON_ZOOKEEPER = (
@@ -21,4 +24,13 @@ def test_the_responses_are_those_of_kafka(name: str, mode: str) -> None:
     peer = SimulatedPeer(name, mode)
     EXCHANGES[name](peer)
     assert peer.lines == stored_lines(name)
+    assert_valid(peer.cluster.execution)
+
+
+@pytest.mark.parametrize("exchange", settings.EXCHANGES)
+@pytest.mark.parametrize(("version", "mode"), settings.STORED)
+def test_settings_are_those_of_the_release(exchange: Callable[[Peer], None], version: str, mode: str) -> None:
+    peer = SimulatedPeer(exchange.__name__, mode, version=version, more=settings.PROPERTIES)
+    exchange(peer)
+    assert peer.lines == stored_lines(peer.name, settings.STORED[version, mode])
     assert_valid(peer.cluster.execution)

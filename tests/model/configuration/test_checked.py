@@ -208,10 +208,10 @@ def test_listener_prefixes(name, known):
 
 def test_topic_properties():
     given_properties = read_topic_properties(
-        [Property("min.insync.replicas", "1", "o"), Property("retention.ms", "-1", "o")]
+        [Property("retention.ms", "-1", "o"), Property("preallocate", "true", "o")]
     )
-    assert given_properties.modelled == {"min.insync.replicas": "1"}
-    assert given_properties.not_modelled == ["retention.ms"]
+    assert given_properties.modelled == {"retention.ms": "-1"}
+    assert given_properties.not_modelled == ["preallocate"]
     with pytest.raises(PropertyError, match=r"no topic property of that name; did you mean retention\.ms"):
         read_topic_properties([Property("retenton.ms", "1", "o")])
 

@@ -53,7 +53,7 @@ def test_all_times_are_shortened_by_one_factor_and_nothing_else_is() -> None:
     for one, other in ((whole.kafka, short.kafka), (whole.client, short.client), (whole.zookeeper, short.zookeeper)):
         for item in fields(one):
             value, shortened = getattr(one, item.name), getattr(other, item.name)
-            is_time = item.metadata["unit"] in ("ms", "s", "min") and value is not None and 0 < value < 2**63
+            is_time = item.metadata["unit"] in ("ms", "s", "min", "h") and value is not None and 0 < value < 2**63
             if is_time and item.name != "metadata_max_idle_interval_us":
                 assert value == shortened * 10, item.name
             else:

@@ -23,6 +23,8 @@ PROPERTIES = {
     "transaction.state.log.replication.factor": "1",
     "transaction.state.log.min.isr": "1",
 }
+#: The records of `EXCHANGES` are from 1970. Retention would delete them, and each marker would begin a segment.
+KEEP = {"log.initial.task.delay.ms": "3600000", "log.roll.ms": str(1 << 60)}
 EXCHANGES: dict[str, Callable[[Peer], None]] = {
     exchange.__name__: exchange
     for module in (records, groups, transactions, administration, fetch_sessions)

@@ -45,6 +45,10 @@ class Peer:
         """Let a tenth of a second pass."""
         raise NotImplementedError
 
+    def now_ms(self) -> int:
+        """Return the broker's time."""
+        raise NotImplementedError
+
     def ask(self, api: str, version: int, /, only: Callable[[Any], Any] | None = None, **values: Any) -> Any:
         """Send a request, note its response or the part that `only` returns, and return the response."""
         response = self.silently(api, version, **values)

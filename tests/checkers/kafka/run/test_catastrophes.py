@@ -96,7 +96,14 @@ def _fetches_what_is_not_committed(history: PartitionHistory) -> None:
     history.asks("fetch-offsets", "billing", asked, result={"offsets": {KEY: 7}})
 
 
+def _deletes(high_watermark: int, end_offset: int, history: PartitionHistory) -> None:
+    facts = {"why": "request", "log_start_offset": 1, "kept_bytes": 0}
+    history.about("log-start", 1, {**facts, "end_offset": end_offset, "high_watermark": high_watermark}, leader_epoch=1)
+
+
 STAYING = {
+    "OnlyExpiredPrefixDeleted": replica_history(partial(_deletes, 0, 2)),
+    "NoOffsetReused": replica_history(partial(_deletes, 1, 1)),
     "ElectionSafety": quorum_history(lambda history: [history.state(node, "leader", 5) for node in (1, 2)]),
     "SingleLeader": quorum_history(
         lambda history: [history.state(node, "follower", 5, leader=3 - node) for node in (1, 2)]

@@ -1,0 +1,70 @@
+"""Finds the records that retention has deleted before the application fetched them."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.application.requests import ApplicationReader
+from fencepost.checkers.kafka.guarantees.traffic import Partition
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import rough_duration
+from fencepost.histories.plurals import count
+
+
+class Unread(NamedTuple):
+    """The records of one topic that have expired, and that no fetch of the application has returned.
+
+    deletion: the one that took the first of them.
+    is_input: the application reads that topic.
+    """
+
+    topic: str
+    records: int
+    deletion: ev.LogStart
+    is_input: bool
+
+    def __str__(self) -> str:
+        what = f"retention deleted {count(self.records, 'record')} of {self.topic} that no consumer had fetched"
+        return f"{what}: {reason_of(self.deletion)}"
+
+
+def deletion_of(partition: Partition, offset: int) -> ev.LogStart | None:
+    """Return the first deletion by time or size that took this offset, on any replica."""
+    return next((one for one in partition.deletions if one.log_start_offset > offset), None)
+
+
+def reason_of(deletion: ev.LogStart) -> str:
+    """Say which setting has caused a deletion."""
+    if deletion.why == "size":
+        return "the partition had outgrown retention.bytes"
+    return f"their timestamps were {rough_duration(deletion.age_us or 0)} old, which is beyond retention.ms"
+
+
+def advice_for(deletion: ev.LogStart) -> str:
+    """Say how to keep the records that a deletion took."""
+    if deletion.why == "size":
+        return "Raise retention.bytes"
+    return "Raise retention.ms, and check that timestamps are in milliseconds"
+
+
+def unread_records(reader: ApplicationReader) -> list[Unread]:
+    """Return what has expired unread, by topic."""
+    found: dict[str, Unread] = {}
+    inputs = {each.topic for each in reader.finish() if each.reads}.union(reader.facts.fed)
+    for partition in reader.finish():
+        offsets = list(_unread_offsets(partition))
+        if offsets and (deletion := deletion_of(partition, offsets[0])) is not None:
+            known = found.get(partition.topic) or Unread(partition.topic, 0, deletion, partition.topic in inputs)
+            found[partition.topic] = known._replace(records=known.records + len(offsets))
+    return list(found.values())
+
+
+def _unread_offsets(partition: Partition) -> Iterator[int]:
+    """A record that only a follower has deleted is still there to be read, unless a consumer has gone past it."""
+    if partition.log is None or not partition.deletions:
+        return
+    passed = max([partition.log.expired_below, *(read.from_offset for read in partition.reads)])
+    end = min(passed, partition.deletions[-1].log_start_offset)
+    fetched = {offset for read in partition.reads for offset in read.offsets if offset < end}
+    for batch in partition.log.batches:
+        offsets = range(batch.offset, min(batch.offset + len(batch.records), end))
+        yield from (offset for offset in offsets if offset not in fetched)

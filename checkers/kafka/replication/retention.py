@@ -1,0 +1,225 @@
+"""Checks what replicas delete from the start of their logs, and what comes of it.
+
+*OnlyExpiredPrefixDeleted.* Example: orders has retention.ms=5000. Broker 2 deletes one segment too many, whose newest
+record is 3 s old.
+
+*OnlyExpiredPrefixDeleted.* A broker may not know a new setting yet, so the shortest retention that the topic or the
+brokers have had in the run counts. DeleteRecords and the fault `retention` may delete any record below the high
+watermark.
+
+*NoOffsetReused.* Example: retention empties a log that ends at offset 40, and the next record gets offset 0.
+
+*FollowerBehindStartReturns.* Example: broker 3 comes back with a log that ends at 10, and its leader's starts at 25. It
+asks for offset 10 again and again. IsrBoundedTime checks that it also rejoins the ISR.
+"""
+
+from collections.abc import Iterator
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.replication.retention_settings import RetentionSettings
+from fencepost.checkers.policy.causes import NODE_MISSING, NOT_YET_DUE
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
+from fencepost.checkers.state.replica_logs import ReplicaLog
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
+
+ONLY_EXPIRED = Rule(
+    "OnlyExpiredPrefixDeleted",
+    "A replica deletes only the start of its log, below its high watermark, and only as time, size, a request or its "
+    "leader allows.",
+    "UnifiedLog",
+    assumes=(),
+)
+NO_REUSE = Rule(
+    "NoOffsetReused",
+    "A deletion does not move a log's end, and no later record gets an offset below the log's start.",
+    "UnifiedLog",
+    assumes=(),
+)
+RETURNS = Rule(
+    "FollowerBehindStartReturns",
+    "A follower whose log ends below its leader's log start offset begins again there.",
+    "AbstractFetcherThread",
+)
+
+
+class Retention(BaseChecker):
+    """Compares with the settings at the end, because a broker can use one before a controller has reported it."""
+
+    name = "retention"
+    claim = ClaimKind.REPLICATED_LOGS
+    rules = (ONLY_EXPIRED, NO_REUSE, RETURNS)
+    other_claims = MappingProxyType({RETURNS: ClaimKind.RECOVERY})
+    due = MappingProxyType({ONLY_EXPIRED: ev.LogStart, NO_REUSE: ev.LogStart, RETURNS: ev.LogReset})
+    needs = frozenset({ev.LogStart.F, ev.LogReset.F})
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        self._settings = RetentionSettings(header)
+        #: The deletions by time or size that are not checked yet.
+        self._deletions: list[ev.LogStart] = []
+        #: log -> its last deletion, unless the log has been cut below that since
+        self._last: dict[ReplicaLog, ev.LogStart | ev.LogReset] = {}
+
+    @property
+    def has_pending_checks(self) -> bool:
+        return bool(self._deletions)
+
+    def _log(self, event: ev.ReplicaEvent) -> ReplicaLog:
+        return self.state.ledger.of(event).replica(event.node)
+
+    def _deletions_of(self, node: int, key: str, before: int) -> Iterator[ev.LogStart | ev.LogReset]:
+        yield from self.state.timeline.earlier(before, ev.LogStart, node=node, key=key)
+        yield from self.state.timeline.earlier(before, ev.LogReset, node=node, key=key)
+
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        self._settings.note(event)
+
+    # --- what is deleted ----------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_deletion(self, event: ev.LogStart) -> None:
+        log = self._log(event)
+        self._last[log] = event
+        self.compared(ONLY_EXPIRED)
+        self.compared(NO_REUSE)
+        if event.end_offset != log.end:
+            self._report(NO_REUSE, event, f"its log then ended at {event.end_offset}, and not at {log.end} as before")
+        high_watermark = event.high_watermark if log.high_watermark is None else log.high_watermark
+        if event.log_start_offset > high_watermark:
+            self._report(ONLY_EXPIRED, event, f"its high watermark was only {high_watermark}")
+        elif event.why == "leader":
+            followed = self.state.timeline.last(event.index, ev.FollowerStart, node=event.node, key=event.key)
+            self._check_leaders_start(event, -1 if followed is None else followed.leader)
+        elif event.why in ("time", "size"):
+            self._deletions.append(event)
+
+    @handles()
+    def _on_reset(self, event: ev.LogReset) -> None:
+        self._last[self._log(event)] = event
+        self.compared(ONLY_EXPIRED)
+        self.compared(RETURNS)
+        if event.old_end_offset > event.log_start_offset:
+            self._report(ONLY_EXPIRED, event, f"it also discarded the records up to offset {event.old_end_offset}")
+        else:
+            self._check_leaders_start(event, event.leader)
+
+    def _check_leaders_start(self, event: ev.LogStart | ev.LogReset, leader: int) -> None:
+        starts = self._deletions_of(leader, event.key, event.index)
+        if not any(one.log_start_offset >= event.log_start_offset for one in starts):
+            self._report(ONLY_EXPIRED, event, f"the log of its leader, broker {leader}, had never started that late")
+
+    def _check_setting(self, event: ev.LogStart) -> None:
+        topic = topic_of(event.key)
+        if not self._settings.may_delete(topic):
+            self._report(ONLY_EXPIRED, event, "the topic's cleanup.policy does not include delete")
+        elif event.why == "size":
+            least_bytes = self._settings.least_bytes(topic)
+            if least_bytes is None or event.kept_bytes < least_bytes:
+                limit = "unlimited" if least_bytes is None else f"{least_bytes:,}"
+                self._report(
+                    ONLY_EXPIRED, event, f"only {event.kept_bytes:,} bytes were left, and retention.bytes is {limit}"
+                )
+        else:
+            shortest_us = self._settings.shortest_us(topic)
+            if shortest_us is None or (event.age_us or 0) <= shortest_us:
+                limit = "unlimited" if shortest_us is None else seconds(shortest_us)
+                age = f"the newest of those records was only {seconds(event.age_us or 0)} old"
+                self._report(ONLY_EXPIRED, event, f"{age}, and retention.ms is {limit}")
+
+    def _report(self, rule: Rule, event: ev.LogStart | ev.LogReset, although: str) -> None:
+        if self.is_new(rule, event.node, event.key):
+            what = f"At {seconds(event.time_us)} replica {event.node} of {event.key} deleted the records below offset"
+            self.report(rule, f"{what} {event.log_start_offset}, but {although}", event)
+
+    # --- what follows -------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_cut(self, event: ev.LogTruncate | ev.ReplicaStopped | ev.DiskLost) -> None:
+        """After a loss of records, their offsets are used again. The rules about committed records judge that."""
+        self._last = {log: last for log, last in self._last.items() if log.start >= last.log_start_offset}
+
+    @handles()
+    def _on_append(self, event: ev.LogAppend) -> None:
+        if self._last:
+            self._check_offset(event, event.base_offset, f"appended at offset {event.base_offset}")
+
+    @handles()
+    def _on_opened(self, event: ev.LogOpened) -> None:
+        self._check_offset(event, event.end_offset, f"opened a log that ends at {event.end_offset}")
+        if event.log_start_offset > (start := self._log(event).start):
+            self.report(
+                ONLY_EXPIRED,
+                f"At {seconds(event.time_us)} replica {event.node} of {event.key} opened a log that starts at "
+                f"{event.log_start_offset}, but it had deleted only the records below offset {start}",
+                event,
+            )
+
+    def _check_offset(self, event: ev.LogAppend | ev.LogOpened, offset: int, what: str) -> None:
+        if (last := self._last.get(log := self._log(event))) is None:
+            return
+        self.compared(NO_REUSE)
+        if offset < last.log_start_offset:
+            del self._last[log]
+            self.report(
+                NO_REUSE,
+                f"At {seconds(event.time_us)} replica {event.node} of {event.key} {what}, but it had deleted the "
+                f"records below offset {last.log_start_offset} at {seconds(last.time_us)}",
+                event,
+                against=last,
+            )
+
+    def finish(self) -> Result:
+        while self._deletions:
+            self._check_setting(self._deletions.pop(0))
+        if (end := self.state.faults.end) is not None:
+            for name, state in self.state.metadata.partitions.items():
+                partition = self.state.ledger.partitions.get(name)
+                leader = None if partition is None else partition.leaders.get(state.leader)
+                if partition is not None and leader is not None and leader.running:
+                    for node in state.replicas:
+                        self._check_follower(partition, leader, partition.replica(node), end)
+        return super().finish()
+
+    def _check_follower(
+        self, partition: PartitionLedger, leader: LeaderView, log: ReplicaLog, end: ev.QuietEnd
+    ) -> None:
+        start, timeline = partition.replica(leader.node).start, self.state.timeline
+        if log.end >= start:
+            return
+        followed = timeline.last(NOW, ev.FollowerStart, node=log.node, key=partition.key)
+        deletions = self._deletions_of(leader.node, partition.key, NOW)
+        passed = min((one for one in deletions if one.log_start_offset > log.end), default=None)
+        healthy_us = self.state.faults.healthy_since([log.node, leader.node])
+        if not log.hosted or healthy_us > end.time_us:
+            self.skip(RETURNS, NODE_MISSING)
+        elif (
+            followed is None
+            or passed is None
+            or followed.leader_epoch != leader.epoch
+            or end.time_us - max(healthy_us, followed.time_us, passed.time_us) < self.header.recovery_us["replicas"]
+        ):
+            self.skip(RETURNS, NOT_YET_DUE)
+        else:
+            self.compared(RETURNS)
+            self.report(
+                RETURNS,
+                f"At {seconds(end.time_us)} the log of replica {log.node} of {partition.key} still ended at offset "
+                f"{log.end}, but that of its leader, broker {leader.node}, had started above that since "
+                f"{seconds(passed.time_us)}",
+                end,
+                (followed.index,),
+                log.node,
+                partition.key,
+                decisive=passed,
+            )

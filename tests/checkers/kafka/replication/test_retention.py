@@ -1,0 +1,124 @@
+"""The rules about retention: each with a history that violates it, and a similar one that does not."""
+
+from collections.abc import Callable
+from itertools import count
+from typing import Any
+
+import pytest
+from checked_history import broken_rules
+from partition_history import PartitionHistory
+
+from fencepost.checkers.kafka.replication.retention import Retention
+from fencepost.harness.runs.run import run, violations_of
+from fencepost.harness.simulation.features import Feature, feature_of
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.broker.log_retention import LogRetention
+from fencepost.model.broker.partition import Partition
+
+EXPIRED, REUSED, RETURNS = "OnlyExpiredPrefixDeleted", "NoOffsetReused", "FollowerBehindStartReturns"
+SECOND = 1_000_000
+
+
+def committed(**settings: str) -> PartitionHistory:
+    """Broker 1 leads. It and broker 2 have six records, of which four are committed. Broker 3 has one."""
+    history = PartitionHistory(
+        properties={"log.cleanup.policy": "delete", "log.retention.bytes": "-1"},
+        timing={"log_retention_us": 5 * SECOND},
+    )
+    for name, value in settings.items():
+        fields = {"resource_type": "topic", "resource_name": "orders", "name": name.replace("_", "."), "value": value}
+        history.commit(("ConfigRecord", fields))
+    history.leads(1, 0, (1, 2))
+    for follower in (2, 3):
+        history.follows(follower, 1, 0)
+    history.everyone_writes(0, "r0")
+    history.everyone_writes(0, "r1", "r2", "r3", "r4", "r5", nodes=(1, 2))
+    history.reaches(1, 0, 4, (1, 2))
+    history.follower_reaches(2, 0, 4)
+    return history
+
+
+def deletes(history: PartitionHistory, node: int = 1, **changes: Any) -> PartitionHistory:
+    facts = {"why": "time", "log_start_offset": 3, "age_us": 6 * SECOND, "kept_bytes": 192}
+    history.about("log-start", node, {**facts, "end_offset": 6, "high_watermark": 4, **changes}, leader_epoch=0)
+    return history
+
+
+def rules(history: PartitionHistory) -> list[str]:
+    return broken_rules(history.header, history.events, Retention)
+
+
+@pytest.mark.parametrize(
+    ("settings", "deletion", "broken"),
+    [
+        ({}, {}, []),
+        ({}, {"age_us": 5 * SECOND}, [EXPIRED]),
+        ({"retention_ms": "1000"}, {"age_us": 2 * SECOND}, []),
+        ({}, {"why": "size"}, [EXPIRED]),
+        ({"retention_bytes": "192"}, {"why": "size"}, []),
+        ({"retention_bytes": "193"}, {"why": "size"}, [EXPIRED]),
+        ({}, {"why": "request", "age_us": 0, "log_start_offset": 4}, []),
+        ({}, {"why": "request", "log_start_offset": 5, "high_watermark": 6}, [EXPIRED]),
+        ({}, {"end_offset": 3}, [REUSED]),
+    ],
+)
+def test_only_what_has_expired_is_deleted(
+    settings: dict[str, str], deletion: dict[str, Any], broken: list[str]
+) -> None:
+    assert rules(deletes(committed(**settings), **deletion)) == broken
+
+
+@pytest.mark.parametrize(("offset", "broken"), [(3, []), (4, [EXPIRED])])
+def test_a_follower_deletes_no_more_than_its_leader(offset: int, broken: list[str]) -> None:
+    assert rules(deletes(deletes(committed()), 2, why="leader", age_us=0, log_start_offset=offset)) == broken
+
+
+@pytest.mark.parametrize(("node", "offset", "broken"), [(3, 3, []), (3, 4, [EXPIRED]), (2, 3, [EXPIRED])])
+def test_only_a_follower_behind_its_leaders_start_begins_again(node: int, offset: int, broken: list[str]) -> None:
+    history = deletes(committed())
+    reset = {"leader": 1, "log_start_offset": offset, "old_end_offset": history.ends[node]}
+    history.about("log-reset", node, reset, leader_epoch=0)
+    assert rules(history) == broken
+
+
+@pytest.mark.parametrize(("start", "end", "broken"), [(3, 6, []), (0, 6, []), (4, 6, [EXPIRED]), (0, 0, [REUSED])])
+def test_a_log_opens_as_it_was_left(start: int, end: int, broken: list[str]) -> None:
+    history = deletes(committed())
+    history.about("log-opened", 1, {"log_start_offset": start, "end_offset": end, "high_watermark": start})
+    assert rules(history) == broken
+
+
+# --- planted bugs, in the default seeds -------------------------------------------------------------------------------
+
+
+def first_violations(seeds: int) -> set[str]:
+    """Return the rules that the first failing seed with retention breaks."""
+    with_retention = (seed for seed in count(1) if feature_of("kraft", seed) == Feature.RETENTION)
+    for _, seed in zip(range(seeds), with_retention, strict=False):
+        if violations := violations_of(run(RunSpec(seed, "kraft", draws_cluster=True)).results):
+            return {violation["rule"] for violation in violations}
+    return set()
+
+
+def one_segment_more(correct: Callable[[LogRetention, Partition, int], int]) -> Callable[..., int]:
+    def start(retention: LogRetention, partition: Partition, limit: int) -> int:
+        offset = correct(retention, partition, limit)
+        later = (one.end_offset for one in retention.committed_segments(partition) if one.end_offset > offset)
+        return next(later, offset) if offset > partition.log.start_offset else offset
+
+    return start
+
+
+@pytest.mark.parametrize("method", ["start_by_time", "start_by_size"])
+def test_the_deletion_of_one_segment_too_many_is_found(method: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(LogRetention, method, one_segment_more(getattr(LogRetention, method)))
+    assert EXPIRED in first_violations(8)
+
+
+def test_a_follower_that_never_begins_again_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Partition, "start_over", lambda *_: None)
+    assert RETURNS in first_violations(8)
+
+
+def test_clean_seeds_break_no_rule() -> None:
+    assert not first_violations(4)

@@ -1,0 +1,42 @@
+"""A setting has its effect, is refused, or is named. `test_exchanges.py` compares each one with real brokers."""
+
+import pytest
+from wire_cluster import WireCluster
+
+from fencepost.harness.wire.codec.compression import NAMED_CODECS, compress, decompress
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.spec import Topic, wire_spec
+from fencepost.histories.errors import InputError
+
+GROUP = 32
+
+
+def test_only_the_settings_without_effect_are_named() -> None:
+    cluster = WireCluster(wire_spec(1, topics=[Topic("orders", 1, configs={"retention.ms": "9000000"})]))
+    unused, connection = cluster.execution.context.unused_settings, cluster.connect()
+    topic = {"name": "a", "num_partitions": 1, "replication_factor": 3}
+    for name, validate_only in (("segment.jitter.ms", True), ("index.interval.bytes", False)):
+        assert unused.lines() == []
+        configs = [{"name": name, "value": "5"}, {"name": "segment.ms", "value": "5"}]
+        connection.ask("create_topics", 7, topics=[{**topic, "configs": configs}], validate_only=validate_only)
+    configs = [{"name": "consumer.session.timeout.ms", "config_operation": 0, "value": "50000"}]
+    resource = {"resource_type": GROUP, "resource_name": "billing", "configs": configs}
+    connection.ask("incremental_alter_configs", 1, resources=[resource])
+    assert unused.lines() == [
+        "the simulated cluster accepts these settings of a topic, without effect: index.interval.bytes",
+        "the simulated cluster accepts these settings of a group, without effect: consumer.session.timeout.ms",
+    ]
+
+
+@pytest.mark.parametrize("configs", [{"segment.bytes": "1000"}, {"message.format.version": "3.0"}])
+def test_the_first_topics_are_validated_by_the_release(configs: dict[str, str]) -> None:
+    topics = [Topic("orders", configs=configs)]
+    WireExecution(wire_spec(topics=topics, kafka_version="3.9"))
+    with pytest.raises(InputError, match=next(iter(configs))):
+        WireExecution(wire_spec(topics=topics, kafka_version="4.1"))
+
+
+@pytest.mark.parametrize("codec", NAMED_CODECS.values())
+def test_what_a_broker_compresses_can_be_read(codec: int) -> None:
+    data = b"value " * 30_000
+    assert decompress(codec, compress(codec, data), len(data)) == data
