@@ -11,8 +11,12 @@ Examples of violations:
 
 *WrittenBehind.* A topic that a ZooKeeper-mode broker creates during the handover is exempt. The quorum never has it,
 and it is removed without an acknowledgement.
+
+*DualWriteBoundedTime.* Example: a write fails, and the controller drops that change and all later ones. It never
+advances the offset in /migration, so ZooKeeper is never wrong about what it has.
 """
 
+from collections.abc import Iterator
 from types import MappingProxyType
 from typing import Any
 
@@ -20,8 +24,11 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
+from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
+from fencepost.checkers.kafka.migration.progress import DUAL_WRITE, dual_write_limit_us
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
+from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -49,12 +56,13 @@ WHOLE = Rule(
 )
 
 
-class DualWrites(MigrationChecker):
+class DualWrites(MigrationChecker, DeadlineChecker):
     """Keeps every version of each entry in the quorum, and the version that ZooKeeper has reached."""
 
     name = "migration-dual-writes"
     claim = ClaimKind.METADATA_CONSISTENCY
-    rules = (BEHIND, UP_TO, WHOLE)
+    rules = (BEHIND, UP_TO, WHOLE, DUAL_WRITE)
+    other_claims = MappingProxyType({DUAL_WRITE: ClaimKind.RECOVERY})
     due = MappingProxyType({UP_TO: ev.MigrationWritten})
     views = (View.WHOLE,)
     needs = frozenset({"metadata-applied", "migration-written"})
@@ -72,6 +80,17 @@ class DualWrites(MigrationChecker):
         self._changed_at: dict[Entry, int] = {}
         self._known_end = 0
         self._has_taken_over = False
+        #: The controller that makes dual writes, and the entries that it owes ZooKeeper, the oldest first, each with
+        #: the event since which it does.
+        self._writer: int | None = None
+        self._owed: dict[Entry, Event] = {}
+        self._lag = Deadline(
+            DUAL_WRITE,
+            dual_write_limit_us(header),
+            "Controller {node} should have written a committed change to ZooKeeper",
+            "ZooKeeper has lacked it",
+            self._lag_needs,
+        )
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
@@ -81,8 +100,11 @@ class DualWrites(MigrationChecker):
                     self._changed_at[entry] = position
                     if self._has_taken_over:
                         self._check_write(entry, event)
+                    if self._owed.pop(entry, None) is not None:
+                        self._note_owed(entry, event)
         elif event.role == "controller":
             self._on_quorum(event)
+        self._time_oldest_owed()
 
     def _on_quorum(self, event: ev.MetadataApplied) -> None:
         for offset, kind, fields in event.records:
@@ -92,9 +114,36 @@ class DualWrites(MigrationChecker):
                 self._versions.setdefault(entry, []).append((offset, self._quorum.entries.get(entry)))
                 if self._has_taken_over:
                     self._unwritten[entry] = None
+                    self._note_owed(entry, event)
             if takes_over(kind, fields):
                 self._has_taken_over = True
         self._known_end = max(self._known_end, event.end_offset)
+
+    @handles()
+    def _on_driver(self, event: ev.MigrationState | ev.NodeStopped) -> None:
+        """Follow who writes. In any other state, the driver has the time limit of a new controller."""
+        state = event.state if isinstance(event, ev.MigrationState) else "INACTIVE"
+        if state != "INACTIVE" or event.node == self._writer:
+            self._writer = event.node if state == "DUAL_WRITE" else None
+            self._owed.clear()
+            self._time_oldest_owed()
+
+    def _note_owed(self, entry: Entry, event: Event) -> None:
+        if self._writer is not None and self._zookeeper.entries.get(entry) != self._quorum.entries.get(entry):
+            self._owed.setdefault(entry, event)
+        else:
+            self._owed.pop(entry, None)
+
+    def _time_oldest_owed(self) -> None:
+        oldest = next(iter(self._owed.values()), None)
+        if oldest not in self.clocks.values():
+            self.clocks.clear()
+        if oldest is not None and self._writer is not None:
+            self.start(self._lag, oldest, self._writer)
+
+    def _lag_needs(self, clock: Clock) -> Iterator[Needs]:
+        if self._lag.within_us:
+            yield Needs((clock.node,), (self.header.controllers, self.header.zookeepers))
 
     @handles()
     def _check_rollback(self, event: ev.MigrationStep) -> None:

@@ -55,10 +55,15 @@ ROLLBACK_COMPLETES = _rule(
 STAYS_ROLLED_BACK = _rule("RolledBackForGood", "Once a rollback has begun, the quorum does not take over the metadata.")
 DUAL_WRITE = _rule(
     "DualWriteBoundedTime",
-    "While majorities of the quorum and of ZooKeeper are healthy, a new controller resumes dual writes within a time "
-    "limit.",
+    "While majorities of the quorum and of ZooKeeper are healthy, a new controller resumes dual writes, and each "
+    "change reaches ZooKeeper, within a time limit.",
     source="KAFKA-16171",
 )
+
+
+def dual_write_limit_us(header: Header) -> int:
+    """Return the time limit of DualWriteBoundedTime; 0 if the header has none."""
+    return header.recovery_us.get("connections", 0) + header.recovery_us.get("quorum", 0)
 
 
 class DuringMigration(DuringFaults):
@@ -138,10 +143,9 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        limits_us = header.recovery_us
         self._dual_writes = Deadline(
             DUAL_WRITE,
-            limits_us.get("connections", 0) + limits_us.get("quorum", 0),
+            dual_write_limit_us(header),
             "Controller {node} should have begun dual writes",
             "Its migration driver has been active",
             self._dual_writes_needs,

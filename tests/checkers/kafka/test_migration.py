@@ -370,7 +370,8 @@ def test_a_broker_on_zookeeper_deletes_its_stray_replicas(
         ("PartitionChangeRecord", {"topic_id": "orders@1", "partition": 0, "leader": -2, **reassigned, "replicas": [1]})
     )
     history.observe(*observation)
-    for _ in range(3):
+    history.in_zookeeper(("PartitionRecord", {**PARTITION[1], "replicas": [1]}))
+    for _ in range(2):
         history.in_quorum()
     assert history.rules() == rules
 
@@ -384,3 +385,25 @@ def test_a_broker_keeps_its_assigned_replicas(history: MigrationHistory) -> None
     for _ in range(4):
         history.in_quorum()
     assert history.rules() == []
+
+
+@pytest.mark.parametrize(
+    ("then", "rules"),
+    [
+        (lambda _: None, ["DualWriteBoundedTime"]),
+        (lambda history: history.in_zookeeper(setting("2")), []),
+        (lambda history: history.in_quorum(setting("1")), []),
+        (lambda history: history.observe("migration-state", 101, {"state": "INACTIVE"}), []),
+        (lambda history: history.observe("migration-state", 102, {"state": "INACTIVE"}), ["DualWriteBoundedTime"]),
+    ],
+)
+def test_a_change_reaches_zookeeper_in_time_while_a_controller_makes_dual_writes(then, rules) -> None:
+    history = MigrationHistory().migrated()
+    for node in (101, 102, 103, 201):
+        history.observe("node-started", node, {})
+    history.observe("migration-state", 101, {"state": "DUAL_WRITE"})
+    history.in_quorum(setting("2"))
+    then(history)
+    history.time_us += 10_000
+    history.observe("node-started", 1, {})
+    assert broken_rules(history.header, history.recorder.events, DualWrites) == rules
