@@ -55,7 +55,8 @@ class ClusterView:
 
     def is_compacted(self, topic: str) -> bool:
         """Return whether the topic's cleanup.policy includes `compact`."""
-        return any(one.replica_manager.cleaner.is_compacted(topic) for one in self.cluster.running_brokers().values())
+        brokers = self.cluster.running_brokers().values()
+        return any(one.replica_manager.log_settings.of(topic).compacts for one in brokers)
 
     def replicas(self) -> dict[str, Replicas]:
         """Return each partition that a running broker has, Kafka's own too."""
