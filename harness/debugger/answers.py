@@ -108,9 +108,11 @@ class Answers:
     def outcome(self, what: str, time_us: int, outcome: WhatIfResult) -> None:
         """Print the result of `what-if`."""
         self._printer.line((f"from {seconds(time_us)} on, {what}", "bold"))
+        unchecked = "UNKNOWN  recorded requests cannot react, so only the cluster was checked"
+        if_clean = {"original": "VALID", "changed": unchecked if self._run.has_application else "VALID"}
         for label, found in (("original", outcome.was), ("changed", outcome.now)):
-            rules = dict.fromkeys(rule for rule, _, _ in found)
-            self._printer.line(f"  {label:<9} " + ("VALID" if not found else f"INVALID  {', '.join(rules)}"), hang=12)
+            rules = ", ".join(dict.fromkeys(rule for rule, _, _ in found))
+            self._printer.line(f"  {label:<9} " + (f"INVALID  {rules}" if found else if_clean[label]), hang=12)
         new = [one for one in outcome.now if one[0] not in {rule for rule, _, _ in outcome.was}]
         if new:
             self._printer.line(f"  new       {new[0][0]} at {seconds(new[0][1])}: {new[0][2]}", hang=12)

@@ -40,6 +40,7 @@ class StoredRun:
     verdict: `valid`, `invalid` or `unknown`. Only `valid` is true.
     violations: as in `results.json`, the earliest first.
     notes: warnings about the files.
+    has_application: its clients were real programs, whose requests are replayed from a recording.
     end_us: the run's end.
     """
 
@@ -55,6 +56,7 @@ class StoredRun:
             self.notes.append(f"the model crashed at the end of this run: {crash.get('error')}")
         self.verdict: str = VerdictWord(results.get("verdict", UNKNOWN))
         self.violations: list[dict[str, Any]] = results.get("violations", [])
+        self.has_application = "application" in results
         self._crashes = crash is not None
         model = model_of(results)
         try:

@@ -30,6 +30,7 @@ from fencepost.harness.text.printer import Printer
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import OBSERVATIONS
+from fencepost.testing import LiveCluster
 
 #: Executes command lines and returns their output.
 Ask = Callable[..., str]
@@ -193,6 +194,14 @@ def test_what_if(zombie: StoredRun) -> None:
     assert "changed   INVALID  EpochFencing" in output
     assert "min isr 2" in output
     assert "min isr 1" in output
+
+
+def test_what_if_does_not_clear_an_application(tmp_path: Path) -> None:
+    with LiveCluster(brokers=1, controllers=1, topics=["orders"]) as live:
+        live.produce("orders", b"order")
+    (result := live.result()).store(tmp_path, "live", with_records=True)
+    _, ask = session_on(fencepost.open_run(result.data["run_directory"]))
+    assert "changed   UNKNOWN" in ask("goto start", "what-if replica.lag.time.max.ms=5000")
 
 
 def test_why_a_broker_leads(zombie: StoredRun, quorum: StoredRun) -> None:
