@@ -1,7 +1,9 @@
 """`exec --real-kafka`: what is refused, how batches are recognised, and the examples on real brokers."""
 
 import json
+import re
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -95,3 +97,24 @@ def test_the_pipelines(program, scenario, verdict, tmp_path):
     assert (report["verdict"], report["gaps"], report["application"]["real_kafka"]) == (verdict, [], "4.4.0")
     again = subprocess.run([*fencepost, "check", report["run_directory"]], cwd=tmp_path, capture_output=True)
     assert again.returncode == done.returncode
+
+
+@pytest.mark.conformance
+@pytest.mark.exhaustive
+@pytest.mark.skipif(why_not() is not None, reason=why_not() or "")
+def test_the_java_driver_uses_version_2_of_the_transaction_protocol(tmp_path):
+    if shutil.which("mvn") is None or shutil.which("javac") is None:
+        pytest.skip("Maven or a JDK was not found, so the Java driver cannot be built")
+    drivers = shutil.copytree(EXAMPLE.with_name("drivers"), tmp_path / "drivers")
+    build, usage = re.findall(
+        r"\| Java client \| `(.+)` \| `fencepost client (.+)` \|", (drivers / "README.md").read_text()
+    )[0]
+    subprocess.run(build, shell=True, check=True, cwd=drivers)
+    options = ["--combined", "--role", "pipeline", "--runs", "1", "--faults", "kill", "--keep", "all"]
+    command = [sys.executable, "-m", "fencepost", "client", "--real-kafka", *options, *shlex.split(usage)]
+    done = subprocess.run(command, cwd=drivers, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    runs = [json.loads(path.read_text())["application"] for path in drivers.glob("store/*/results.json")]
+    assert runs
+    # In version 2, the broker adds a partition to the transaction by itself.
+    assert all(run["transactions_committed"] and "add_partitions_to_txn" not in run["requests_used"] for run in runs)

@@ -20,7 +20,7 @@ from real_sandbox import why_not
 from docs.transcripts import follow
 from fencepost import read_history
 from fencepost.harness.conform.real_run import read_real_run
-from fencepost.harness.real.java.distributions import java_command, kafka_class_path
+from fencepost.harness.real.java.distributions import java_command, kafka_artifacts, kafka_class_path
 from fencepost.histories.errors import InputError
 
 #: Long enough for a busy machine.
@@ -250,3 +250,28 @@ def test_an_upgrade_to_a_build_that_cannot_start_is_invalid(tmp_path: Path) -> N
     (tmp_path / "broken/libs/kafka_2.13-4.4.0.jar").touch()
     report = _run(tmp_path, *_UPGRADE, "--upgrade-to", "broken")
     assert report["violations"][0]["rule"] == "NoUnexplainedExit"
+
+
+_ONE_BROKER = ("--brokers", "1", "--faults", "pause", "--duration", "12s", "--rate", "30")
+
+
+@pytest.mark.conformance
+@pytest.mark.exhaustive
+def test_the_oldest_release_starts_and_serves_the_load(tmp_path: Path) -> None:
+    report = _run(tmp_path, "--kafka-version", "2.4.0", "--zookeepers", "1", *_ONE_BROKER)
+    header = read_history(tmp_path / report["run_directory"] / "history.jsonl").header
+    assert (report["verdict"], header["release"], header["mode"]) == ("valid", "2.4.0", "zk")
+
+
+@pytest.mark.conformance
+@pytest.mark.exhaustive
+def test_the_jars_of_a_source_tree_start(tmp_path: Path) -> None:
+    """The tree has the jars of a release, in the folders into which Gradle puts them."""
+    folders = {f"kafka_2.13-{_VERSION}.jar": "core/build/libs", f"kafka-clients-{_VERSION}.jar": "clients/build/libs"}
+    for jar in kafka_artifacts(_VERSION).glob("*.jar"):
+        folder = tmp_path / "tree" / folders.get(jar.name, "core/build/dependant-libs-2.13")
+        folder.mkdir(parents=True, exist_ok=True)
+        (folder / jar.name).symlink_to(jar)
+    assert (
+        _run(tmp_path, "--kafka-home", "tree", "--combined", "--controllers", "1", *_ONE_BROKER)["verdict"] == "valid"
+    )
