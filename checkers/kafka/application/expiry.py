@@ -9,6 +9,8 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.plurals import count
 
+_DAY_US = 86_400_000_000
+
 
 class Unread(NamedTuple):
     """The records of one topic that have expired, and that no fetch of the application has returned.
@@ -36,7 +38,9 @@ def reason_of(deletion: ev.LogStart) -> str:
     """Say which setting has caused a deletion."""
     if deletion.why == "size":
         return "the partition had outgrown retention.bytes"
-    return f"their timestamps were {rough_duration(deletion.age_us or 0)} old, which is beyond retention.ms"
+    age_us = deletion.age_us or 0
+    age = count(age_us // _DAY_US, "day") if age_us >= _DAY_US else rough_duration(age_us)
+    return f"their timestamps were {age} old, which is beyond retention.ms"
 
 
 def advice_for(deletion: ev.LogStart) -> str:

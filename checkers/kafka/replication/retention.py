@@ -30,7 +30,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import index_of, topic_of
 
 ONLY_EXPIRED = Rule(
     "OnlyExpiredPrefixDeleted",
@@ -156,6 +156,8 @@ class Retention(BaseChecker):
 
     @handles()
     def _on_opened(self, event: ev.LogOpened) -> None:
+        if event.end_offset == 0 and self._log(event) in self._last and self._was_added_again(event):
+            del self._last[self._log(event)]
         self._check_offset(event, event.end_offset, f"opened a log that ends at {event.end_offset}")
         if event.log_start_offset > (start := self._log(event).start):
             self.report(
@@ -164,6 +166,17 @@ class Retention(BaseChecker):
                 f"{event.log_start_offset}, but it had deleted only the records below offset {start}",
                 event,
             )
+
+    def _was_added_again(self, event: ev.LogOpened) -> bool:
+        """A starting broker deletes a log that is no longer its own, without an event. It may get a new one later."""
+        timeline, partition = self.state.timeline, (event.topic_id, index_of(event.key))
+        opened = timeline.last(event.index, ev.LogOpened, node=event.node, key=event.key)
+        return any(
+            event.node in (fields.get("adding_replicas") or ())
+            and (fields["topic_id"], fields["partition"]) == partition
+            for applied in timeline.later(0 if opened is None else opened.index, ev.MetadataApplied)
+            for _, _, fields in applied.records
+        )
 
     def _check_offset(self, event: ev.LogAppend | ev.LogOpened, offset: int, what: str) -> None:
         if (last := self._last.get(log := self._log(event))) is None:

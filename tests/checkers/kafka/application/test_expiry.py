@@ -32,7 +32,7 @@ def test_a_pipeline_whose_inputs_expire_unread_skips_them() -> None:
     (violation,) = checked(late_reader().produce("c").commit(3)).violations
     assert violation.rule == "NoSkippedInput"
     assert "A setting is at fault: retention deleted them before any consumer had fetched them" in violation.message
-    assert "Raise retention.ms" in violation.message
+    assert "9 days old, which is beyond retention.ms. Raise retention.ms" in violation.message
 
 
 def test_inputs_that_expire_after_they_were_handled_are_no_loss() -> None:

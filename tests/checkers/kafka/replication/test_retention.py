@@ -88,6 +88,14 @@ def test_a_log_opens_as_it_was_left(start: int, end: int, broken: list[str]) -> 
     assert rules(history) == broken
 
 
+@pytest.mark.parametrize(("added", "broken"), [(2, []), (3, [REUSED])])
+def test_a_replica_that_is_assigned_again_gets_a_new_log(added: int, broken: list[str]) -> None:
+    history = deletes(committed(), 2)
+    history.commit(history.change(replicas=[1, 2, 3], adding_replicas=[added]))
+    history.opened(2, 0)
+    assert rules(history) == broken
+
+
 # --- planted bugs, in the default seeds -------------------------------------------------------------------------------
 
 
