@@ -80,6 +80,11 @@ class FinalReadCommitted(NamedTuple):
     stable: int
     end: int
 
+    @property
+    def held_at(self) -> range:
+        """Where the open transaction that holds the read back may begin. It goes on doing so after it has expired."""
+        return range(0 if self.stable == self.start else self.stable, self.stable + 1)
+
 
 class Transactions(Consumer):
     """Takes no events unless the header announces transactions.

@@ -81,12 +81,14 @@ class TransactionHistory:
     def poll(self, partition: str, records: dict[int, str], is_committed: bool = True) -> None:
         self.call("poll", None, COMMITTED if is_committed else {}, {"records": {partition: [*records.items()]}})
 
-    def final_read(self, partition: str, records: dict[int, str], stable: int = 20, end: int = 20) -> None:
+    def final_read(
+        self, partition: str, records: dict[int, str], stable: int = 20, end: int = 20, start: int = 0
+    ) -> None:
         self.call(
             "final-read",
             partition,
             COMMITTED,
-            {"records": [*records.items()], "log_start_offset": 0, "stable_offset": stable, "end_offset": end},
+            {"records": [*records.items()], "log_start_offset": start, "stable_offset": stable, "end_offset": end},
         )
 
     def heal(self, quiet_us: int = 100_000, **more: Any) -> None:

@@ -12,6 +12,7 @@ coordinator's partition was not polled, the verdict is then UNKNOWN. An error th
 is no failure of the transaction.
 """
 
+from collections.abc import Container
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -214,8 +215,8 @@ class TransactionProgress(AfterFaults):
         """A transaction may stay open until its timeout, unless a successor was initialised before the read."""
         history, read = self.state.transactions, final.call
         writers = [each for each in history.all if partition in each.partitions]
-        owners = _senders(writers, partition, final.stable)
-        candidates = owners or _senders(writers, partition, None)
+        owners = _senders(writers, partition, final.held_at)
+        candidates = owners or _senders(writers, partition, (None,))
         cleanup_us = self.header.timing.get(CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US)
         for transaction in candidates:
             calls = [call for call in history.initialised if call.completion.key == transaction.id]
@@ -252,11 +253,15 @@ class TransactionProgress(AfterFaults):
         if invocation.index > final.call.completion.index:
             return False
         return self.is_real or any(
-            (each.partition.key, each.entry.offset) == (partition, final.stable) and each.event.index > invocation.index
+            each.partition.key == partition
+            and each.entry.offset in final.held_at
+            and each.event.index > invocation.index
             for each in self.state.transaction_logs.appended_for(invocation.key or "")
         )
 
 
-def _senders(transactions: list[Transaction], partition: str, offset: int | None) -> list[Transaction]:
-    """Return the transactions that wrote a record at this offset. None: at an offset that they never learned."""
-    return [one for one in transactions if any((key, at) == (partition, offset) for key, _, at in one.completion.sends)]
+def _senders(transactions: list[Transaction], partition: str, offsets: Container[int | None]) -> list[Transaction]:
+    """Return the transactions that wrote a record at one of these offsets. None: at one that they never learned."""
+    return [
+        one for one in transactions if any(key == partition and at in offsets for key, _, at in one.completion.sends)
+    ]

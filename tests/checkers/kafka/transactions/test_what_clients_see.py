@@ -229,6 +229,14 @@ def test_a_transaction_blocks_reads_only_until_its_timeout_or_a_successor(histor
     assert result.unchecked == ({} if broken else {("NoHangingTransaction", "not-yet-due"): 1})
 
 
+@pytest.mark.parametrize(("start", "broken"), [(6, []), (5, ["NoHangingTransaction"])])
+def test_an_expired_transaction_holds_reads_at_the_log_start_offset(history, start, broken):
+    history.txn("fail", ("a-0", "x", 4), end=None)
+    history.heal()
+    history.final_read("a-0", {}, stable=6, start=start)
+    assert broken_rules(REAL, history.events, TransactionProgress) == broken
+
+
 @pytest.mark.parametrize(("stable", "broken"), [(4, ["NoHangingTransaction"]), (5, [])])
 def test_an_open_transaction_does_not_explain_that_another_one_hangs(history, stable, broken):
     history.txn("ok", ("a-0", "x", 4))
