@@ -90,8 +90,8 @@ class DriverRun(Run):
         self.contents[-1][1].update(values=[name] * len(records), hashes=[f"{one} {name}" for one in records])
         return self if reported is None else self.say("end", transaction=name, is_committed=reported)
 
-    def result(self, doubt: str | None = None, **client: Any) -> Result:
-        """client: the header's."""
+    def result(self, doubt: str | None = None, facts: Any = (), **client: Any) -> Result:
+        """facts, client: the header's."""
         now_us = self.now_us
         for partition, value in self.contents:
             self.recorder.observe(now_us, "app-records", None, partition, value, None, None)
@@ -100,7 +100,7 @@ class DriverRun(Run):
         known = {"hosts": [HOST], "ended_us": now_us, "recover_within_us": LIMIT_S * SECOND_US, "doubt": doubt}
         header = {
             "brokers": [1, 2, 3],
-            "application": known,
+            "application": known | dict(facts),
             "client": {"roles": [self.role], "serving": [[0, True]], "checked_us": now_us, **client},
         }
         return result_of(header, self.recorder.events, ClientLibrary)

@@ -24,7 +24,7 @@ from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import coverage, expiry, rules
 from fencepost.checkers.kafka.application.baseline import Comparison
-from fencepost.checkers.kafka.application.known_bugs import Suspect
+from fencepost.checkers.kafka.application.known_bugs import bug_behind
 from fencepost.checkers.kafka.application.pipelines import Pipeline, stored_in, without_id_words
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -182,12 +182,11 @@ class Application(Guarantees):
             self._attribute(rule, damage, [*topics, str(damage.key), topic_of(str(damage.key))])
 
     def _attribute(self, rule: Rule, damage: Damage, subjects: Sequence[str]) -> None:
-        suspects = (Suspect(*fields) for fields in self._facts.suspects)
-        bug = next((one for one in suspects if one.explains(rule, damage, subjects)), None)
+        bug = bug_behind(self._facts, rule, damage, subjects)
         if bug is None:
             super().found(rule, damage)
         elif bug.name in self._facts.accepted:
-            self.gap(f"set aside by --accept {bug.name}: {bug.library} {bug.symptom}", GapKind.ACCEPTED)
+            self.gap(bug.set_aside, GapKind.ACCEPTED)
         else:
             known = len(self.violations)
             super().found(rule, damage._replace(blame=bug.blame))

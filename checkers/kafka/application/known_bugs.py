@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
 
 
@@ -42,9 +43,20 @@ class Suspect(NamedTuple):
         )
 
     @property
+    def set_aside(self) -> str:
+        """The gap that stands for a finding if the bug is accepted."""
+        return f"set aside by --accept {self.name}: {self.library} {self.symptom}"
+
+    @property
     def blame(self) -> Blame:
         """The sentences that name it."""
         return Party.LIBRARY.blamed(
             f"this is a known bug of {self.library}, which {self.symptom}",
             f"{self.workaround}, or set such runs aside with --accept {self.name}",
         )
+
+
+def bug_behind(facts: Facts, rule: Rule, damage: Damage, subjects: Sequence[str]) -> Suspect | None:
+    """Return the suspect of a run that explains a finding about these groups or topics, or None."""
+    suspects = (Suspect(*fields) for fields in facts.suspects)
+    return next((one for one in suspects if one.explains(rule, damage, subjects)), None)

@@ -11,16 +11,19 @@ for which nothing was compared, except in a *case*, which is a short run with on
 """
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from fencepost.checkers.core.claims import ClaimId, ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.client_library.consumer import compare_consumers
 from fencepost.checkers.kafka.client_library.facts import OUTPUT, PRODUCED, TOPICS, partitions_of
 from fencepost.checkers.kafka.client_library.giving_up import abort_of, compare_endurance
+from fencepost.checkers.kafka.client_library.known_bugs import bug_of_stall, bug_of_write
 from fencepost.checkers.kafka.client_library.producer import compare_producer
 from fencepost.checkers.kafka.client_library.progress import Period, Standing, Wait, periods
 from fencepost.checkers.kafka.client_library.reports import Comparison, Reports
@@ -159,10 +162,10 @@ class ClientLibrary(BaseChecker):
         for rule, damage in comparison.findings:
             if self._applies(rule):
                 same = (one for own, one in self._mistakes if own is rule and {*one.others} <= {*damage.others})
-                mistake = next((one.blame.statement for one in same), None)
+                mistake = next(same, None)
                 hint = None if reports.wire.faults else "No fault was injected, so check the driver too"
-                message = ". ".join(filter(None, (damage.what, mistake, hint)))
-                self.report(rule, message, damage.event, damage.others, key=damage.key)
+                message = ". ".join(filter(None, (damage.what, mistake and mistake.blame.statement, hint)))
+                self._report(rule, damage._replace(what=message), mistake and bug_of_write(reports, rule, mistake))
         if not any(one.crash for one in reports.of_role(role)):
             self._check_progress(role)
 
@@ -222,7 +225,19 @@ class ClientLibrary(BaseChecker):
         # A call that hangs is often the cause, but has begun a little after the wait for its result.
         call = None if stall.instance else next((one for one in standing.waits if one.instance), None)
         what += "" if call is None else f"; {call.what}"
-        self.report(rule, what + served + said, stall.event, others, key=stall.key or standing.role)
+        damage = Damage(what + served + said, Party.LIBRARY.blamed(), stall.event, others, stall.key or standing.role)
+        self._report(rule, damage, bug_of_stall(self._reports, standing, damage))
+
+    def _report(self, rule: Rule, damage: Damage, bug: Suspect | None) -> None:
+        """Report a violation, unless it comes from a known bug that the user has accepted."""
+        if bug is None:
+            self.report(rule, damage.what, damage.event, damage.others, key=damage.key)
+        elif bug.name in self._reports.wire.facts.accepted:
+            self.gap(bug.set_aside, GapKind.ACCEPTED)
+        else:
+            known = len(self.violations)
+            self.report(rule, f"{damage.what}. {bug.blame}", damage.event, damage.others, key=damage.key)
+            self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
 
 
 def _when(period: Period) -> str:

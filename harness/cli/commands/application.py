@@ -82,6 +82,7 @@ CLUSTER = (
     Option("--records/--no-records", FLAG, "Store what the clients sent, for `replay` and `debug`.", default=True),
     *shared.VERDICT,
 )
+ACCEPT = Option("--accept", Text("ID"), "Set aside the runs that only this known bug of a client fails.", multiple=True)
 CAMPAIGN = (
     Option(
         "--skip-waits/--no-skip-waits",
@@ -170,7 +171,7 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     "A sweep leaves out this input, such as tombstone, no-key, aborted or new-partition.",
     multiple=True,
 )
-@Option("--accept", Text("ID"), "Set aside the runs that only this known bug of a client fails.", multiple=True)
+@ACCEPT
 @declared(*REAL_KAFKA)
 @campaign_options
 def exec_command(words: tuple[str, ...], **options: Any) -> int:

@@ -15,6 +15,7 @@ import click
 
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.application import (
+    ACCEPT,
     CAMPAIGN,
     CLUSTER,
     REAL_KAFKA,
@@ -83,7 +84,7 @@ _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(o
     "Run only these cases of the sweep: a name, a part, or a pattern with *.",
     multiple=True,
 )
-@declared(*_OWN, *_SHARED, *REAL_KAFKA)
+@declared(ACCEPT, *_OWN, *_SHARED, *REAL_KAFKA)
 def client(words: tuple[str, ...], python: str | None, client_property: tuple[str, ...], **options: Any) -> int:
     """Run a client library as an idempotent producer, a group consumer and a transactional pipeline: with each
     error of each request, and then under random faults. Compare what it tells its caller with the log, and

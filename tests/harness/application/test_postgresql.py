@@ -56,8 +56,9 @@ def test_only_a_commit_that_reaches_the_database_takes_effect() -> None:
         assert sorted(direct.execute("TABLE faults")) == [("lose-answers call=3",), ("slow-calls delay=10ms",)]
 
 
-def test_a_commit_after_a_failed_write_is_invalid(executed: Exec) -> None:
-    [violation] = executed("--config", "careless.toml", "--duration", "1s", "--skip-waits")["violations"]
+@pytest.mark.parametrize("clock", ["--skip-waits", pytest.param("--no-skip-waits", marks=pytest.mark.soak)])
+def test_a_commit_after_a_failed_write_is_invalid(executed: Exec, clock: str) -> None:
+    [violation] = executed("--config", "careless.toml", "--duration", "1s", clock)["violations"]
     assert violation["rule"] == "NoSkippedInput"
     assert "a call of instance 0 (shipping) to db failed" in violation["message"]
 

@@ -199,12 +199,12 @@ def test_seeds_have_the_same_digests_anywhere(fencepost: Command, seeds: int, wh
 
 @pytest.mark.soak
 @pytest.mark.parametrize(("name", "rules"), [("careless", ["NoRepeatedInput"]), ("careful", [])])
-def test_the_examples_get_the_same_verdict_in_both_times(
+def test_the_examples_get_the_same_verdict_on_each_clock(
     fencepost: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, rules: list[str]
 ) -> None:
     pytest.importorskip("faststream")
     monkeypatch.chdir(ROOT / "examples/faststream")
-    for time in ((), ("--virtual-time",)):
+    for time in ((), ("--skip-waits",), ("--virtual-time",)):
         options = (*time, *FASTSTREAM, "--schedule", "crash-before-commit", "--json", "--store", tmp_path / "store")
         result = json.loads(fencepost("exec", *options, "--", sys.executable, f"{name}.py")[1])
         assert [one["rule"] for one in result["violations"]] == rules

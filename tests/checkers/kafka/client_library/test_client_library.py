@@ -1,11 +1,13 @@
 """The rules about a client library, on hand-written histories."""
 
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 from driver_history import LIMIT_S, DriverRun
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES, RETRIES, SURVIVES
 from fencepost.histories.event import INFO, OK
 
@@ -207,6 +209,39 @@ def test_a_run_is_valid_only_with_both_kinds_of_progress() -> None:
     assert everywhere(recovered().stay_down(), "def").result(unsupported=["consumer"]).verdict == "valid"
     assert recovered().result(unsupported=["consumer"]).verdict == "unknown"
     assert recovered().result(unsupported=["consumer"], can_fail_over=False).verdict == "valid"
+
+
+STUCK = Suspect("stuck", "lib", "stops", "Restart it", ["ConsumerProgress"], ["consumers"])
+RENUMBERS = Suspect("renumbers", "lib", "renumbers", "Wait", ["NoDuplicateWrite"], ["produced"], needs_proof=True)
+
+
+def stalled() -> DriverRun:
+    return DriverRun("consumer").fault().consume_new(partitions=0).poll(LATE_S)
+
+
+def renumbered() -> DriverRun:
+    run = producer().send("a").write("a", 0, INFO, producer=[1, 0, 0])
+    return run.write("a", producer=[1, 1, 0]).answer("a", 1)
+
+
+@pytest.mark.parametrize(
+    ("run", "bug", "is_named"),
+    [
+        (stalled, STUCK, True),
+        (stalled, STUCK._replace(subjects=["pipeline"]), False),
+        (stalled, STUCK._replace(partitions=["fed-0"]), False),
+        (lambda: consumer().call("close").fault().wait(LATE_S), STUCK, False),
+        (renumbered, RENUMBERS, True),
+        (renumbered, RENUMBERS._replace(rules=["NoLostWrite"]), False),
+    ],
+)
+def test_a_known_bug_is_named_and_accepted_only_for_what_it_explains(
+    run: Callable[[], DriverRun], bug: Suspect, is_named: bool
+) -> None:
+    [violation] = run().result(facts={"suspects": [list(bug)]}).violations
+    assert (violation.client_bug == bug.name, f"--accept {bug.name}" in violation.message) == (is_named, is_named)
+    accepted = run().result(facts={"suspects": [list(bug)], "accepted": [bug.name]})
+    assert accepted.verdict == ("unknown" if is_named else "invalid")
 
 
 def test_a_library_may_lack_the_offsets_of_its_sends() -> None:
