@@ -1,4 +1,10 @@
-"""Chooses where a run is branched, and with which further faults."""
+"""Chooses where a run is branched, and with which further faults.
+
+A branch is a copy of a run that goes on with further faults. A handover is a moment at which a role passes on, such as
+a change of leader; fencing bugs show there. A branch either hits a handover of the run, provokes one, or outdates a
+message by causing one while the message is in flight. The trace lists the run's handovers, and its moments: the
+messages and observations for which a fault can wait.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
