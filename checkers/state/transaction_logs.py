@@ -62,6 +62,7 @@ class Appended(Written):
     """
 
     __slots__ = ("coordinator_epoch", "ended_by", "previous", "verdict")
+    event: ev.LogAppend
 
     def __init__(
         self, partition: PartitionLedger, entry: LogEntry, event: ev.LogAppend, previous: "Appended | None"

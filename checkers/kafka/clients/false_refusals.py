@@ -235,7 +235,8 @@ class FalseRefusals(BaseChecker):
             return
         producer_id, log = event.producer[0], self.state.ledger.of(event).replica(event.node)
         earlier, place = self._batches.setdefault((event.key, producer_id), []), (event.node, event.key, producer_id)
-        if place in self._forgotten or not any(map(log.holds, reversed(earlier))):
+        last = next(filter(log.holds, reversed(earlier)), None)
+        if last is None or place in self._forgotten or self.state.started_over(event, last.offset):
             self._unchecked[event.records[0]] = event
         self._forgotten.discard(place)
         earlier.append(log.entries[event.base_offset])

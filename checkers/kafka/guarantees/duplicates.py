@@ -110,7 +110,7 @@ def _explain(found: Sequence[_Surplus], reader: Reader) -> Iterator[Damage]:
             else (reader.why_misplaced(each.one[0], send) if send.is_transactional else NO_CAUSE)
         )
         if cause == NO_CAUSE:
-            cause = reader.why_repeated(each.one[0], each.one[1], each.other[1])
+            cause = reader.why_unaware(each.one[0], each.one[1], each.other[1])
         groups.setdefault((_blame(each)[0], cause), []).append(each)
     for (_, cause), group in groups.items():
         (partition, one), (other_partition, other) = group[0].one, group[0].other

@@ -82,6 +82,9 @@ def _placed(partition: Partition, log: Log, reader: Reader) -> Iterator[_Placed]
 
 def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]], reader: Reader) -> Damage:
     (stored, first, _), ahead = late[0][0], late[0][1].stored
+    cause = reader.why_misplaced(partition, first) if first.is_transactional else NO_CAUSE
+    if cause == NO_CAUSE and all(reader.why_unaware(partition, one.stored, other.stored).reason for one, other in late):
+        cause = reader.why_unaware(partition, stored, ahead)
     return Damage(
         f"{partition.key} has {count(sum(placed.size for placed, _ in late), 'record')} out of order. The "
         f"{first.producer} sent {described(stored.send, stored.place)} at offset {stored.offset} before "
@@ -90,7 +93,7 @@ def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]],
         log.event,
         (*first.events, *ahead.send.events, *stored.send.events),
         partition.key,
-        cause=reader.why_misplaced(partition, first) if first.is_transactional else NO_CAUSE,
+        cause=cause,
         records=references([placed.stored[1:] for placed, _ in late]),
     )
 

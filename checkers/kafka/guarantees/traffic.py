@@ -228,8 +228,8 @@ class Reader(Consumer):
         """Return what else can explain a record that is repeated or out of order."""
         return NO_CAUSE
 
-    def why_repeated(self, partition: Partition, first: Stored, second: Stored) -> Cause:
-        """Return what can explain that a leader took the retry of an idempotent batch for a new one."""
+    def why_unaware(self, partition: Partition, first: Stored, second: Stored) -> Cause:
+        """Return what can explain that a leader wrote the later of a producer's records unaware of the other."""
         earlier, later = sorted((first.offset, second.offset))
         appends = self.state.timeline.all(ev.LogAppend, key=partition.key)
         causes = (

@@ -142,7 +142,7 @@ def overtaking_after_expiry(
 
 def _is_producer_known(shared: SharedState, batch: Appended) -> bool:
     """Whether the leader had the state of the producer when it appended the batch."""
-    if batch.previous is None:
+    if batch.previous is None or shared.started_over(batch.event, batch.previous.entry.offset):
         return False
     expiries = shared.timeline.later(
         batch.previous.event.index, ev.ProducersExpired, node=batch.event.node, key=batch.partition.key

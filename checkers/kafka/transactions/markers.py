@@ -119,14 +119,14 @@ class Markers(TransactionChecker):
             )
 
     def _expiry_between(self, last: Appended, new: Appended) -> Cause | None:
-        """Return the expiry in which the leader forgot a producer's last marker. An open transaction never expires."""
+        """Return why the leader did not know a producer's last append. An open transaction's state never expires."""
         due_us = last.event.time_us + self._expiration_us - self.state.faults.clock_error_us
         node, key = new.event.node, new.partition.key
         for expiry in self.state.timeline.later(last.event.index, ev.ProducersExpired, node=node, key=key):
             if last.verdict is not None and last.producer_id in expiry.producer_ids and expiry.time_us >= due_us:
                 words = f"At {seconds(expiry.time_us)} broker {expiry.node} forgot the producer"
                 return Cause(PRODUCER_EXPIRED, words, (expiry.index,))
-        return None
+        return self.state.started_over(new.event, last.entry.offset)
 
     def _check_marker(self, marker: Appended, words: str) -> None:
         self.compared(DECISION)

@@ -37,6 +37,24 @@ def test_batches_are_in_the_order_in_which_they_were_sent(written: str, found: d
     assert {rule: count for rule, count in history.rules().items() if rule == RULE} == found
 
 
+@pytest.mark.parametrize(("is_skipped", "found"), [(True, {}), (False, {RULE: 1})])
+def test_a_leader_that_has_skipped_a_later_batch_cannot_keep_the_order(is_skipped: bool, found: dict[str, int]) -> None:
+    history = Sending()
+    history.sends("a", "b")
+    history.everyone_writes(0, "b", nodes=(1, 3) if is_skipped else (1, 2, 3))
+    deletion = {"why": "time", "log_start_offset": 1, "end_offset": 1, "high_watermark": 1, "kept_bytes": 0}
+    history.about("log-start", 1, deletion, leader_epoch=0)
+    if is_skipped:
+        history.about("log-reset", 2, {"leader": 1, "log_start_offset": 1, "old_end_offset": 0}, leader_epoch=0)
+        history.ends[2] = 1
+    history.commit(history.change((1, 2, 3), 2))
+    history.leads(2, 1, (1, 2, 3))
+    history.writes(2, 1, "a", role="leader")
+    history.everyone_writes(1, "a", nodes=(1, 3))
+    history.reaches(2, 1, 2, (1, 2, 3))
+    assert {rule: count for rule, count in history.rules().items() if rule == RULE} == found
+
+
 def test_others_may_write_between_them_and_the_answer_says_so() -> None:
     history = Sending()
     history.sends("a", "b")
