@@ -98,6 +98,8 @@ class Call:
         self.points: dict[str, Iterable[str]] = {}
         #: The error that a fault has given this request.
         self._failure: _Failure | None = None
+        #: The errors for which it is too late.
+        self._ruled_out: Container[str] = ()
         self._throttle_us: int | None = None
         self._has_asked = False
 
@@ -129,9 +131,14 @@ class Call:
         return failure.error
 
     def injected_error_among(self, candidates: Container[str]) -> str | None:
-        """Like `injected_error`, if the error is one of these. The caller sends it for the whole request."""
-        failure = self._failure_for(False, None)
-        return self.injected_error() if failure is not None and failure.error in candidates else None
+        """Like `injected_error`, if the error is one of these. The caller sends it for the whole request.
+
+        If a fault with such an error begins later, it passes this request by, and does not fail one of its parts.
+        """
+        if (failure := self._failure_for(False, None)) is not None and failure.error in candidates:
+            return self.injected_error()
+        self._ruled_out = candidates
+        return None
 
     def fails_unreplicated(self, topic: str | None) -> bool:
         """Return whether a write is to get an error that Kafka sends while the followers may still lack it."""
@@ -149,7 +156,8 @@ class Call:
         for one in self.hitting(Fail.name):
             asked = Asked(self.request, self.version, self.context.mode, is_applied(one.fault, api))
             error = one.fault.error or ""
-            if sent := api.errors.as_sent(asked, error) if one.fault.realistic else error:
+            sent = api.errors.as_sent(asked, error) if one.fault.realistic else error
+            if sent and sent not in self._ruled_out:
                 yield _Failure(one, sent, asked.is_applied)
 
     def throttle(self, is_exempt: bool = False) -> int:

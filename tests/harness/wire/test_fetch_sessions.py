@@ -151,6 +151,18 @@ def test_an_injected_session_error_is_for_the_whole_of_an_incremental_fetch(erro
     assert (response["error_code"], response["responses"]) == (error, [])
 
 
+def test_a_session_error_passes_a_fetch_by_that_is_already_waiting() -> None:
+    cluster = one_broker()
+    connection = cluster.connect()
+    session = opened(connection)
+    connection.send(request_frame("fetch", 12, session_id=session, session_epoch=1, max_wait=500, min_bytes=1))
+    cluster.run_for(100_000)
+    inject(cluster, f"fail Fetch with {WRONG_EPOCH} realistic=true times=1")
+    response = response_data("fetch", 12, connection.receive())
+    assert (response["error_code"], errors_in(response)) == (None, [])
+    assert fetch(connection, session, 2, {})["error_code"] == WRONG_EPOCH
+
+
 def test_other_faults_reach_the_partitions_of_a_session() -> None:
     cluster = one_broker()
     connection = cluster.connect()
