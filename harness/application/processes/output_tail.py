@@ -168,6 +168,12 @@ class OutputTail:
         finally:
             self._diverted = None
 
+    def divert(self, lines: bytes) -> bool:
+        """Add whole lines to the buffer of `diverted`. Return whether there is one."""
+        if (diverted := self._diverted) is not None:
+            diverted += lines[: _MOST_DIVERTED_BYTES - len(diverted)]
+        return diverted is not None
+
     def _pipe_to(self, destination: int | None) -> int:
         source, inlet = os.pipe()
         self._threads.append(threading.Thread(target=self._copy, args=(source, destination), daemon=True))
@@ -189,8 +195,7 @@ class OutputTail:
         os.close(source)
 
     def _take(self, kept: bytes, shown: bytes, destination: int | None) -> None:
-        if (diverted := self._diverted) is not None:
-            diverted += kept[: _MOST_DIVERTED_BYTES - len(diverted)]
+        if self.divert(kept):
             return
         self.lines.extend(last_lines(kept.decode(errors="replace")))
         if shown and destination is not None:

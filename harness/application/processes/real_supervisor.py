@@ -63,6 +63,8 @@ class RealSupervisor(Supervisor):
                 server.watchers.setdefault(index, []).append(watch)
         self._tail = OutputTail(command.output, command.guard)
         self._lines: dict[int, LinePipe] = {}
+        #: The instances that were asked for their stacks.
+        self._dumped = set[int]()
         self._thread = threading.Thread(target=self._run, name="fencepost supervisor", daemon=True)
         self._watchdog = subprocess.Popen(
             ["/bin/sh", "-c", _WATCHDOG, mark],
@@ -128,8 +130,17 @@ class RealSupervisor(Supervisor):
             return
         for instance in self._instances.values():
             if instance.number in self.stuck and instance.number in self.running and instance.process is not None:
+                self._dumped.add(instance.number)
                 self._note_waits(instance.number, dump_stacks(instance.process.pid, self._tail, self._clock))
                 instance.is_killed |= not instance.is_running
+
+    def _hear(self, number: int, lines: list[bytes]) -> None:
+        """A JVM prints its stacks to standard output, where the listener would take them for wrong lines."""
+        assert self._command.listener is not None
+        if number in self._dumped:
+            self._tail.divert(b"\n".join([*lines, b""]))
+        else:
+            self._command.listener(number, lines)
 
     def _wait_for_exit(self, process: Process, deadline_s: float) -> int:
         while process.poll() is None and self._server.monotonic_s() < deadline_s:
@@ -195,7 +206,7 @@ class RealSupervisor(Supervisor):
         has_input = is_alone and not instance.starts and not os.isatty(0)
         stdout = self._tail.stdout
         if self._command.listener is not None:
-            self._lines[instance.number] = LinePipe(partial(self._command.listener, instance.number))
+            self._lines[instance.number] = LinePipe(partial(self._hear, instance.number))
             stdout = self._lines[instance.number].inlet
         watch = self._watches[instance.number]
         with self._server.locked():

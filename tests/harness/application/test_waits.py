@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
+from fencepost.harness.application.processes.command import Command
 
 PYTHON = """import threading
 def ship():
@@ -54,3 +55,17 @@ def test_the_place_is_shown(
     about = cluster.result().data["application"]
     assert [line.partition(" at ")[2] for line in about["waits"]] == [place]
     assert about["failures"] == []
+
+
+def test_stacks_on_standard_output_do_not_reach_a_listener(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A JVM prints them there, and a driver's lines must keep to its protocol."""
+    monkeypatch.chdir(tmp_path)
+    heard: list[bytes] = []
+    script = "trap 'echo stacks; : > asked' URG; echo line; while :; do sleep 0.05; done"
+    with LiveCluster(brokers=1, controllers=1) as cluster:
+        cluster.supervise(Command(["sh", "-c", script], None, listener=lambda _, lines: heard.extend(lines)))
+        deadline_s = time.monotonic() + 120
+        while not heard and time.monotonic() < deadline_s:
+            time.sleep(0.05)
+        cluster.course.stuck = [0]
+    assert (heard, Path("asked").exists()) == ([b"line"], True)
