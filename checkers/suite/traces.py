@@ -22,12 +22,14 @@ class Trace(NamedTuple):
     effects: the history must have an event of each of these classes.
     when: only the causes that it accepts count.
     modes: the modes in which this is so; empty for all.
+    unless: says whether the history has something else that can stand for the effects.
     """
 
     cause: type[Declared]
     effects: tuple[type[Declared], ...]
     when: Callable[[Any], object] = lambda event: True
     modes: tuple[str, ...] = ()
+    unless: Callable[[ByKind], bool] = lambda events: False
 
 
 class Transition(NamedTuple):
@@ -57,6 +59,11 @@ def _has_other_isr(before: ev.LeaderStart | ev.HighWatermark, after: Event) -> b
     if not isinstance(after, ev.HighWatermark) or after.leader_epoch != before.leader_epoch:
         return False
     return bool(before.isr and after.isr) and sorted(before.isr or ()) != sorted(after.isr or ())
+
+
+def _has_downgrade(events: ByKind) -> bool:
+    """A group that goes back to the classic protocol has a generation without a rebalance."""
+    return any(change.why == "downgrade" for change in all_of(events, ev.ConsumerGroupChanged))
 
 
 _TRANSITIONS = (
@@ -96,7 +103,7 @@ _OF_SERVERS = (
     Trace(ev.GroupResponse, (ev.GroupRequest,)),
     Trace(ev.GroupGeneration, (ev.GroupRequest, ev.CoordinatorLoaded)),
     Trace(ev.GroupAssignment, (ev.GroupGeneration,)),
-    Trace(ev.GroupResponse, (ev.GroupGeneration,), lambda response: response.subscriptions),
+    Trace(ev.GroupResponse, (ev.GroupGeneration,), lambda response: response.subscriptions, unless=_has_downgrade),
     Trace(ev.RaftSnapshotLoaded, (ev.RaftSnapshotCreated,), lambda load: load.end_offset),
     Trace(ev.GroupMemberRemoved, (ev.GroupMemberExpired,), lambda removal: removal.why == "session-timeout"),
     Trace(ev.MemberEpochSent, (ev.ConsumerGroupChanged,)),
@@ -184,4 +191,4 @@ def _first_transition(transition: Transition, events: ByKind) -> Event | None:
 
 def _first(trace: Trace, events: ByKind) -> Event | None:
     completed = (event for event in all_of(events, trace.cause) if event.process is None or event.type == OK)
-    return next(filter(trace.when, completed), None)
+    return None if trace.unless(events) else next(filter(trace.when, completed), None)
