@@ -12,6 +12,7 @@ WAKE_SIGNAL = 57
 _MOST_TASKS = 1 << 22
 #: The variable with the page's path, and the page's name in the memory map of a process.
 VARIABLE, NAME = "FENCEPOST_CLOCK", "fencepost-clock"
+_MFD_CLOEXEC = 1
 
 
 class Port(IntEnum):
@@ -63,6 +64,9 @@ class Page(ctypes.Structure):
 
 def new_page() -> tuple[Page, int]:
     """Return a page and its file descriptor. The file has no name, so it ends with the last process that uses it."""
-    file = os.memfd_create(NAME)
+    # A Python that was built for an old glibc, as conda's is, has no os.memfd_create.
+    file = ctypes.CDLL(None, use_errno=True).memfd_create(NAME.encode(), _MFD_CLOEXEC)
+    if file < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     os.ftruncate(file, ctypes.sizeof(Page))
     return Page.from_buffer(mmap.mmap(file, 0)), file

@@ -119,10 +119,10 @@ def test_the_fields_of_generated_workloads_are_known(mode: str) -> None:
 
 
 def test_a_property_without_effect_is_reported(small: ClusterUnderTest) -> None:
-    with pytest.warns(UserWarning, match=r"marker: not modelled .*: cleanup\.policy"):
-        specs_of({"topic_config": {"cleanup.policy": "compact"}}, None, "marker")
-    with pytest.warns(UserWarning, match=r"not modelled .*: log\.retention\.hours"):
-        cluster_run = small.run([], [], properties={"log.retention.hours": 1, "min.insync.replicas": 1})
+    with pytest.warns(UserWarning, match=r"marker: not modelled .*: preallocate"):
+        specs_of({"topic_config": {"preallocate": "true"}}, None, "marker")
+    with pytest.warns(UserWarning, match=r"not modelled .*: num\.io\.threads"):
+        cluster_run = small.run([], [], properties={"num.io.threads": 1, "min.insync.replicas": 1})
     assert cluster_run.result.spec.properties == {"min.insync.replicas": "1"}
 
 
