@@ -201,6 +201,16 @@ class PartitionHistory:
         )
         self.ends[node] = end
 
+    def expires(self, node: int, start: int) -> None:
+        """Retention deletes the records below `start`, in epoch 0."""
+        facts = {"why": "time", "log_start_offset": start, "kept_bytes": 0}
+        self.about("log-start", node, {**facts, "end_offset": self.ends[node], "high_watermark": start}, leader_epoch=0)
+
+    def starts_over(self, node: int, leader: int, start: int) -> None:
+        facts = {"leader": leader, "log_start_offset": start, "old_end_offset": self.ends[node]}
+        self.about("log-reset", node, facts, leader_epoch=0)
+        self.ends[node] = start
+
     def reaches(
         self, node: int, epoch: int, high_watermark: int, isr: tuple[int, ...], maximal: tuple[int, ...] | None = None
     ) -> None:

@@ -329,6 +329,29 @@ def retry_duplicate(bug):
     )
 
 
+@scenario(causes.STARTED_OVER, "duplicate")
+def retry_of_a_skipped_batch(bug):
+    """Broker 2 skips x and then leads. Beside: it repeats y, which it has fetched. After: z, which it wrote itself."""
+    history = Cluster()
+    history.commit(history.change((1, 3)))
+    history.leads(1, 0, (1, 3), 2)
+    repeated = ["x", *{None: [], BESIDE: ["y"], AFTER: ["z", "z"]}[bug]]
+    for process, record in enumerate("xyz"):
+        value = {"records": [record], "acks": -1, "idempotent": True}
+        history.add(INVOKE, "produce", process=process, key=KEY, value=value)
+    history.everyone_writes(0, "x", nodes=(1, 3))
+    history.reaches(1, 0, 3, (1, 3))
+    history.expires(1, 3)
+    history.starts_over(2, 1, 3)
+    history.everyone_writes(0, "y")
+    history.commit(history.change((1, 2, 3), 2))
+    history.leads(2, 1, (1, 2, 3), 3)
+    history.writes(2, 1, *repeated, role="leader")
+    history.everyone_writes(1, *repeated, nodes=(1, 3))
+    history.reaches(2, 1, history.ends[2], (1, 2, 3))
+    return history.with_bug(None, 2, 1)
+
+
 @scenario(causes.NOT_YET_DUE, "WeakIsr")
 def follower_with_unnoticed_disk_fault(bug):
     """Broker 3 loses r1 and is still in the ISR. Beside: broker 2 lacks r1 too. After: 3 leaves and rejoins so."""
@@ -481,6 +504,19 @@ def lost_input(bug):
     gains(history, "a", "billing")
     history.lose("audit", "a0", is_requested=True)
     for key, offset in [("audit-0", 0), *{None: [], BESIDE: [(KEY, 0)], AFTER: [("audit-0", 1)]}[bug]]:
+        value = {"records": ["x"], "acks": -1, "base_offset": offset}
+        history.add(OK, "produce", process=1, key=key, value=value)
+        history.add(OK, "commit-offsets", process=2, key="billing", value={"member": "a", "offsets": {key: offset + 1}})
+    return checked(history.header, history.events, "delivery")
+
+
+@scenario(causes.EXPIRED, "AutoCommitNotAhead")
+def expired_input(bug):
+    """The group passes r0, which has expired. Beside: a record of another partition. After: r1, which is there."""
+    history = Cluster(reports_rebalances=True)
+    gains(history, "a", "billing")
+    history.expires(1, 1)
+    for key, offset in [(KEY, 0), *{None: [], BESIDE: [("audit-0", 0)], AFTER: [(KEY, 1)]}[bug]]:
         value = {"records": ["x"], "acks": -1, "base_offset": offset}
         history.add(OK, "produce", process=1, key=key, value=value)
         history.add(OK, "commit-offsets", process=2, key="billing", value={"member": "a", "offsets": {key: offset + 1}})

@@ -47,11 +47,11 @@ def virtual(how, *options):
 
 
 def test_a_valid_run_says_what_was_checked_and_what_was_not(lines):
-    run = ("run", "--workload", "transactions", "--duration", "2s", "--topic-config", "cleanup.policy=compact")
+    run = ("run", "--workload", "transactions", "--duration", "2s", "--topic-config", "preallocate=true")
     out = lines(0, 23, *run)
     assert re.match(r"VALID: 1 run with \d+ faults single controller held through \d+ elections? epoch fencing", out)
     assert re.search(r"acknowledged records [1-9]\d* written, .* transactions held for [1-9]\d* committed", out)
-    assert re.search(r"not modelled \(accepted, without effect\): cleanup.policy ", out)
+    assert re.search(r"not modelled \(accepted, without effect\): preallocate ", out)
     lines(0, 23, "replay")
 
 

@@ -42,11 +42,9 @@ def test_a_leader_that_has_skipped_a_later_batch_cannot_keep_the_order(is_skippe
     history = Sending()
     history.sends("a", "b")
     history.everyone_writes(0, "b", nodes=(1, 3) if is_skipped else (1, 2, 3))
-    deletion = {"why": "time", "log_start_offset": 1, "end_offset": 1, "high_watermark": 1, "kept_bytes": 0}
-    history.about("log-start", 1, deletion, leader_epoch=0)
+    history.expires(1, 1)
     if is_skipped:
-        history.about("log-reset", 2, {"leader": 1, "log_start_offset": 1, "old_end_offset": 0}, leader_epoch=0)
-        history.ends[2] = 1
+        history.starts_over(2, 1, 1)
     history.commit(history.change((1, 2, 3), 2))
     history.leads(2, 1, (1, 2, 3))
     history.writes(2, 1, "a", role="leader")

@@ -76,8 +76,7 @@ def test_a_follower_deletes_no_more_than_its_leader(offset: int, broken: list[st
 @pytest.mark.parametrize(("node", "offset", "broken"), [(3, 3, []), (3, 4, [EXPIRED]), (2, 3, [EXPIRED])])
 def test_only_a_follower_behind_its_leaders_start_begins_again(node: int, offset: int, broken: list[str]) -> None:
     history = deletes(committed())
-    reset = {"leader": 1, "log_start_offset": offset, "old_end_offset": history.ends[node]}
-    history.about("log-reset", node, reset, leader_epoch=0)
+    history.starts_over(node, 1, offset)
     assert rules(history) == broken
 
 
