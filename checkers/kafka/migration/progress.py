@@ -36,6 +36,7 @@ from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.kafka.recovery.final_state import AWAIT, Operator, read
 from fencepost.checkers.policy.causes import NODE_MISSING, Cause
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -117,7 +118,17 @@ class DuringMigration(DuringFaults):
         return (node in self.header.controllers) != self._is_zookeeper_mode and self._is_up(node)
 
     def _majorities(self) -> Sequence[Sequence[int]]:
-        return self._quorums if self._is_zookeeper_mode else [*self._quorums, self.header.controllers]
+        if self._is_zookeeper_mode and not self._is_claimed_by_quorum():
+            return self._quorums
+        return [*self._quorums, self.header.controllers]
+
+    def _is_claimed_by_quorum(self) -> bool:
+        """The quorum's /controller is persistent. No broker can be elected then, even if nothing is migrated yet."""
+        states = self.state.timeline.earlier(NOW, ev.MigrationState)
+        claim = next((one for one in states if one.state in ("BECOME_CONTROLLER", "ZK_MIGRATION")), None)
+        return claim is not None and all(
+            one.node in self.header.controllers for one in self.state.timeline.later(claim.index, ev.ControllerClaimed)
+        )
 
     def _managed_us(self, node: int) -> int:
         return self._managed_since_us.get(node, 0)

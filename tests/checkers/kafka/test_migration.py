@@ -8,7 +8,7 @@ from checked_history import broken_rules, result_of, results_of
 from fencepost.checkers.kafka.migration.dual_writes import DualWrites
 from fencepost.checkers.kafka.migration.handover import Handover
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
-from fencepost.checkers.kafka.migration.progress import MigrationProgress
+from fencepost.checkers.kafka.migration.progress import DuringMigration, MigrationProgress
 from fencepost.checkers.kafka.migration.strays import StrayReplicas
 from fencepost.checkers.kafka.recovery.liveness import Liveness
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
@@ -407,3 +407,24 @@ def test_a_change_reaches_zookeeper_in_time_while_a_controller_makes_dual_writes
     history.time_us += 10_000
     history.observe("node-started", 1, {})
     assert broken_rules(history.header, history.recorder.events, DualWrites) == rules
+
+
+@pytest.mark.parametrize(
+    ("state", "stopped", "rules"),
+    [
+        ("ZK_MIGRATION", (101, 102), []),
+        ("ZK_MIGRATION", (101,), ["ControllerBoundedTime"]),
+        ("WAIT_FOR_BROKERS", (101, 102), ["ControllerBoundedTime"]),
+    ],
+)
+def test_from_its_claim_on_a_controller_needs_the_quorum(
+    history: MigrationHistory, state: str, stopped: tuple[int, ...], rules: list[str]
+) -> None:
+    history.header["recovery_us"] |= {"brokers": 1_000_000}
+    history.recorder.observe(0, "controller-claimed", 1, None, {}, None, {"controller_epoch": 1})
+    history.state(101, state)
+    for node in stopped:
+        history.observe("node-stopped", node, {"how": "kill"})
+    history.recorder.observe(history.time_us, "controller-renounced", 1, None, {}, None, {"controller_epoch": 1})
+    history.recorder.fault(60_000_000, "reset", None, {"nodes": [], "duration_us": 0})
+    assert broken_rules(history.header, history.recorder.events, DuringMigration) == rules
