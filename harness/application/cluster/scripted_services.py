@@ -1,4 +1,9 @@
-"""Runs the services of a deployment through the steps of a script."""
+"""Runs the services of a deployment through the steps of a script.
+
+A script fixes the order of input, faults and new instances, so that a fault meets a known state, such as a backlog. A
+feed writes the input, and here only as far as the steps allow. An amount of input is measured as the time that the feed
+needs for it at its own rate. A move is a partition's change of owner, and the spare is an instance that joins late.
+"""
 
 import math
 from collections.abc import Callable, Sequence

@@ -1,4 +1,10 @@
-"""The cases that are not about one request: a restart, partitions that move, unusual input, and failing brokers."""
+"""The cases that are not about one request: a restart, partitions that move, unusual input, and failing brokers.
+
+A sweep tries one disturbance in each run, and shows the results as a table. A case is one cell of it, with the run that
+tests it. The target is the service under test, with what it did in a run without faults. A case's proofs name what the
+history must show for the run to count, such as a partition that really moved. `never` has the input that the user has
+ruled out.
+"""
 
 from collections.abc import Collection, Iterator
 from itertools import product

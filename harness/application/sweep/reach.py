@@ -1,4 +1,8 @@
-"""Decides whether a run has tested its case: the fault must have hit the service while it had work."""
+"""Decides whether a run has tested its case: the fault must have hit the service while it had work.
+
+A case is one disturbance that a sweep tries, such as an error for one kind of request. Its proofs name what else the
+history must show: that a partition moved, came back or had a backlog, or that the unusual input was written.
+"""
 
 from collections.abc import Sequence
 
