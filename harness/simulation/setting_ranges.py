@@ -73,7 +73,7 @@ SEGMENT_RANGES: Ranges = {
     "log.retention.check.interval.ms": (50, 2000),
     "log.initial.task.delay.ms": (10, 2000),
 }
-#: A run has one of these limits, or both. A follower that is away for a few seconds falls behind the log's start.
+#: A run has one of these limits, or both. A follower that is down for a few seconds falls behind the log's start.
 RETENTION_RANGES: tuple[Ranges, Ranges] = (
     {"log.retention.ms": (500, 10_000)},
     {"log.retention.bytes": (BYTES_PER_RECORD, 10 * BYTES_PER_RECORD)},

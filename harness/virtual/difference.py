@@ -1,8 +1,8 @@
 """Finds where two runs of an application that should be the same first differ.
 
 A run in virtual time must repeat exactly, so a difference shows something that the simulation does not control. Three
-records are compared, and the earliest difference is told: the printed lines, the inputs (the connections and bytes that
-the application sent to brokers), and the history.
+records are compared, and the earliest difference is shown: the printed lines, the inputs (the connections and bytes
+that the application sent to brokers), and the history.
 """
 
 import json

@@ -146,7 +146,7 @@ class Retention(BaseChecker):
 
     @handles()
     def _on_cut(self, event: ev.LogTruncate | ev.ReplicaStopped | ev.DiskLost) -> None:
-        """After a loss of records, their offsets are used again. The rules about committed records judge that."""
+        """After a loss of records, their offsets are used again. The rules about committed records check that."""
         self._last = {log: last for log, last in self._last.items() if log.start >= last.log_start_offset}
 
     @handles()

@@ -45,7 +45,7 @@ def create_fed_topics(server: ClusterServer, course: Course) -> None:
 class RunningServices:
     """The services of one run. Close it before they are stopped.
 
-    watch: is told what they wait for.
+    watch: receives what they wait for.
     """
 
     def __init__(self, server: ClusterServer, course: Course, watch: ProgressListener) -> None:

@@ -2,7 +2,7 @@
 
 `context` is the plugin's state in this process. It lists the clusters that tests and fixtures have opened, and the
 unread runs: those whose verdict no code has asked for. A run that a fixture of a class or a module made is shared,
-and is judged only when that fixture ends. For a Hypothesis test, `context.examples` counts how many examples could
+and is checked only when that fixture ends. For a Hypothesis test, `context.examples` counts how many examples could
 have found a violation.
 """
 
