@@ -202,15 +202,6 @@ def check_application(
         violation["keys"] = keys_of(execution, course, found.records if is_own else ())
         if violation["rule"] == VERIFIED.name and course.verification is not None:
             violation["output"] = course.verification.output
-    answers = [
-        event
-        for event in events[course.first_event : course.last_event]
-        if event.type != INVOKE
-        and isinstance(event, AppProduce | AppCommit | AppEndTransaction)
-        and event.client_id != OWN_CLIENT_ID
-    ]
-    produces = [event for event in answers if isinstance(event, AppProduce)]
-    ends = [event.commit for event in answers if isinstance(event, AppEndTransaction) and event.type == OK]
     about = {
         "pipelines": [pipeline.sides for pipeline in course.expected.pipelines],
         "allow": list(course.expected.allow),
@@ -236,12 +227,7 @@ def check_application(
         "waits": course.waits,
         "services": [service.name for service in course.deployment.instances if service.name],
         "restarts": course.restarts,
-        "acknowledged": sum(event.count_ for event in produces if event.type == OK),
-        "fetched": _fetched(events[course.first_event : course.last_event]),
-        "unacknowledged_batches": sum(event.type != OK for event in produces),
-        "commits": sum(isinstance(event, AppCommit) and event.type == OK for event in answers),
-        "transactions_committed": ends.count(True),
-        "transactions_aborted": ends.count(False),
+        **_traffic(events[course.first_event : course.last_event]),
         "requests": execution.gateway.requests.total(),
         "requests_used": sorted(course.used_apis),
         "faults_from_us": course.faults_from_us,
@@ -256,3 +242,24 @@ def check_application(
     }
     data |= {"application": about, "run_directory": None, "replay": None, "unstored": None}
     return ApplicationResult(data, run, execution, course, lag)
+
+
+def _traffic(events: Sequence[Event]) -> dict[str, int]:
+    """Count the application's records, commits and transactions, as fields of `--json`."""
+    answers = [
+        event
+        for event in events
+        if event.type != INVOKE
+        and isinstance(event, AppProduce | AppCommit | AppEndTransaction)
+        and event.client_id != OWN_CLIENT_ID
+    ]
+    produces = [event for event in answers if isinstance(event, AppProduce)]
+    ends = [event.commit for event in answers if isinstance(event, AppEndTransaction) and event.type == OK]
+    return {
+        "acknowledged": sum(event.count_ for event in produces if event.type == OK),
+        "fetched": _fetched(events),
+        "unacknowledged_batches": sum(event.type != OK for event in produces),
+        "commits": sum(isinstance(event, AppCommit) and event.type == OK for event in answers),
+        "transactions_committed": ends.count(True),
+        "transactions_aborted": ends.count(False),
+    }
