@@ -19,7 +19,7 @@ from fencepost.harness.runtime.clock import Clock, Ready
 from fencepost.harness.skipping.alarms import AlarmEvent, Alarms
 from fencepost.harness.skipping.blocking import unknown_call, why_real_time
 from fencepost.harness.skipping.page import NEVER, VARIABLE, Page, Port, new_page
-from fencepost.harness.skipping.threads import RunThreads, Thread
+from fencepost.harness.skipping.threads import ASLEEP, RunThreads, Thread
 
 #: The pause between two looks at busy threads doubles from the first to the second.
 _SHORTEST_NAP_S, _LONGEST_NAP_S = 0.00003, 0.001
@@ -29,7 +29,7 @@ _REVIEW_NS = 20_000_000
 _CONTACT_NS = 1_000_000_000
 #: The clock stands still for at most this long, so that a thread which hangs in the kernel meets the run's timeouts.
 _LONGEST_STANDSTILL_NS = 20_000_000_000
-#: A thread moves the clock by at most this much, in case it has woken another in a way that the library misses.
+#: The clock moves by at most this much without a look at all threads, in case the library misses that one was woken.
 _ALONE_NS = 20_000_000
 _OWN_WAIT = "Fencepost waited for a command"
 
@@ -154,11 +154,17 @@ class _Mover:
         self._cpu_ns = self._own_cpu_ns = 0
         #: The machine's newest thread when the list of ours was last known to be complete.
         self._newest_id = b""
+        #: The thread that was woken while all others slept, and the time by which those need another look.
+        self._alone: Thread | None = None
+        self._trusted_until_ns = 0
 
     def move(self, selector: selectors.BaseSelector, end_ns: int) -> Ready:
         """Move the clock until a socket is ready, or until this time."""
         page, nap_s = self._page, _SHORTEST_NAP_S
         while True:
+            if self._hand_over():
+                time.sleep(_SHORTEST_NAP_S)
+                continue
             worked_ns = self._account()
             is_idle = self._reason is None and self._is_idle()
             if not is_idle and self._looked_ns > self._reviewed_ns + _REVIEW_NS:
@@ -173,7 +179,8 @@ class _Mover:
             now_ns = _now_ns(page)
             if next_ns <= now_ns:
                 page.floor_ns, nap_s = now_ns, _SHORTEST_NAP_S
-                self._wake(sleepers, now_ns, min(end_ns, alarm_ns) if is_idle and not ready else 0)
+                self._trusted_until_ns = min(end_ns, alarm_ns, now_ns + _ALONE_NS) if is_idle and not ready else 0
+                self._wake(sleepers, now_ns)
                 if alarm_ns <= now_ns:
                     self._alarms.ring(now_ns)
             if ready or end_ns <= now_ns:
@@ -185,17 +192,32 @@ class _Mover:
             else:
                 selector.select(_LONGEST_NAP_S)
 
-    def _wake(self, sleepers: list[tuple[int, Thread]], now_ns: int, quiet_until_ns: int) -> None:
-        """Wake the programs' threads that are due.
+    def _hand_over(self) -> bool:
+        """Jump to the next deadline if the only thread that ran sleeps again, and has woken no other.
 
-        quiet_until_ns: if all threads sleep, until when those of Fencepost do; otherwise 0.
+        That spares a look at all threads for each of several timers of 1 ms. Return whether the clock has jumped.
         """
+        page, alone = self._page, self._alone
+        if alone is None or not (page.alone_until_ns and alone.is_booked and alone.state() == ASLEEP):
+            return False
+        sleepers = list(self.threads.sleepers())
+        next_ns = max(_now_ns(page), min([due_ns for due_ns, _ in sleepers], default=NEVER))
+        if next_ns >= self._trusted_until_ns or not page.alone_until_ns:
+            return False
+        self._account()  # the jump covers the work so far
+        page.floor_ns = next_ns
+        self._wake(sleepers, next_ns)
+        return True
+
+    def _wake(self, sleepers: list[tuple[int, Thread]], now_ns: int) -> None:
+        """Wake the programs' threads that are due."""
         due = [(due_ns, thread) for due_ns, thread in sleepers if due_ns <= now_ns]
         self._page.alone_until_ns = 0
         if len(due) == 1:
             others_ns = [due_ns for due_ns, _ in sleepers if due_ns > now_ns]
-            self._page.alone_tid = due[0][1].tid
-            self._page.alone_until_ns = min(quiet_until_ns, now_ns + _ALONE_NS, *others_ns)
+            self._alone = due[0][1]
+            self._page.alone_tid = self._alone.tid
+            self._page.alone_until_ns = min([self._trusted_until_ns, *others_ns])
         for due_ns, thread in due:
             self.threads.wake(thread, due_ns)
 

@@ -20,6 +20,7 @@ from skipped_waits import needs_skipping
 
 from fencepost.harness.skipping.clock import SkippingClock
 from fencepost.harness.skipping.support import library, why_unsupported
+from fencepost.harness.skipping.threads import RunThreads
 
 pytestmark = needs_skipping
 SOURCE = Path(__file__).with_name("ways_to_wait.c")
@@ -156,6 +157,19 @@ def test_only_a_thread_that_spins_on_a_broker_is_made_to_rest(
         )
     clock_s, cpu_s = map(float, ran.output.split())
     assert clock_s > 3 * cpu_s if rests else clock_s < 1.1 * cpu_s + 0.02
+
+
+def test_two_fast_timers_are_on_time_without_a_look_at_all_threads_for_each(monkeypatch: pytest.MonkeyPatch) -> None:
+    looks, is_busy = [], RunThreads.is_busy
+    monkeypatch.setattr(RunThreads, "is_busy", lambda self: looks.append(is_busy(self)) or looks[-1])
+    ran = python(
+        "import ctypes; sleep, spans = ctypes.PyDLL(None).usleep, []\n"
+        "if os.fork(): time.sleep(0.0105)\n"
+        "for _ in range(500): began = time.monotonic(); sleep(1000); spans.append(time.monotonic() - began)\n"
+        "os.write(1, b'%f %f ' % (min(spans), sorted(spans)[450]))"
+    )
+    assert [0.001 <= float(span_s) < 0.0012 for span_s in ran.output.split()] == [True] * 4
+    assert looks.count(False) < 500
 
 
 def test_a_paused_process_wakes_when_it_continues() -> None:
