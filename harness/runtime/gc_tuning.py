@@ -4,6 +4,7 @@ A run allocates fast and keeps nearly everything in its history. By default the 
 objects, finds nothing, and takes a seventh of the run's time.
 """
 
+import atexit
 import gc
 from contextlib import AbstractContextManager
 from functools import cache
@@ -45,5 +46,9 @@ def freeze_once() -> None:
 
 
 def gc_for_a_command() -> AbstractContextManager[None]:
-    """Raise it less far, for a block that imports most of Fencepost and may be long."""
+    """Raise it less far, for a block that imports most of Fencepost and may be long.
+
+    The collections at the interpreter's exit are left out. They take a fifth as long as the imports.
+    """
+    atexit.register(gc.freeze)
     return _InfrequentGc(_PROCESS_THRESHOLD_OBJECTS)

@@ -104,8 +104,10 @@ def schema_name(key: int, title: str, versions: range) -> str:
 
 @cache
 def response_field(api: str, path: tuple[str, ...]) -> Field:
-    """Return a nested field of the newest response that has it. Raises LookupError if no version does."""
-    for version in reversed(_versions(api)):
+    """Return a nested field of a response that has it. Raises LookupError if no version does."""
+    # Each version takes an import. A field that the newest lacks is usually in the oldest.
+    *older, newest = _versions(api)
+    for version in (newest, *older):
         fields = schema(api, version, RESPONSE).fields
         for name in path:
             found = next((field for field in fields if field.name == name), None)
