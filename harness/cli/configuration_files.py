@@ -13,7 +13,7 @@ from fencepost.harness.cluster_files.description import Description, Node
 from fencepost.harness.cluster_files.fitted import given_cluster
 from fencepost.harness.cluster_files.forms import Form, recognize
 from fencepost.harness.schedules.schedule_file import GivenSchedule, mode_for
-from fencepost.harness.simulation.spec import check_shape
+from fencepost.harness.simulation.spec_checks import check_shape
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import nearest
 from fencepost.model.configuration.checked import (

@@ -36,7 +36,8 @@ from fencepost.harness.schedules.stored_schedule import (
     with_generated_faults,
     with_stored_run,
 )
-from fencepost.harness.simulation.spec import RunSpec, check_duration, check_spec, config_of
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec_validation import check_duration, check_spec
 from fencepost.histories.errors import InputError
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED

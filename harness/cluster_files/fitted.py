@@ -12,7 +12,7 @@ from fencepost.harness.cluster_files.description import (
     values_of,
 )
 from fencepost.harness.cluster_files.facts import Source
-from fencepost.harness.simulation.spec import MAX_BROKERS, MAX_CONTROLLERS
+from fencepost.harness.simulation.spec_checks import MAX_BROKERS, MAX_CONTROLLERS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.checked import AboutEnsemble, AboutRacks, EphemeralStorage, NoEffect, WouldNotStart
 from fencepost.model.configuration.cluster.precedence import (

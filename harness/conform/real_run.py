@@ -21,7 +21,8 @@ from fencepost.harness.analysis.past import fields_of
 from fencepost.harness.conform.facts import Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.managed.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
-from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_validation import check_faults, check_spec
 from fencepost.harness.simulation.workload import TOPICS, Operations, membership
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError

@@ -16,7 +16,8 @@ from fencepost.harness.runs.fingerprint import written_by
 from fencepost.harness.runs.run import RunResult
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec, spec_from_data
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

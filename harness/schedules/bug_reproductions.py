@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.schedules.schedule_file import asked, read_schedule, read_workload
-from fencepost.harness.simulation.spec import RunSpec, spec_from_data
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.durations import read_duration
 from fencepost.histories.store import read_json
 from fencepost.model.bugs.catalogue import all_bugs

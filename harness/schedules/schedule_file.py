@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.harness.simulation.operations.reading import read_written
-from fencepost.harness.simulation.spec import MIN_DURATION_US, MODES, RunSpec, check_faults, with_required_quorum
+from fencepost.harness.simulation.spec import MIN_DURATION_US, MODES, RunSpec, with_required_quorum
+from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import SPEC, read_json, run_file
 from fencepost.histories.suggestions import nearest

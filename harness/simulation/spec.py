@@ -2,6 +2,8 @@
 
 If a spec has no faults or no workload, they are generated from its seed. The stored spec lists them in full, so a user
 can edit it, for example remove one fault, without changing anything else.
+
+`spec_reading` reads a stored spec, and `spec_validation` refuses one that cannot be run.
 """
 
 from collections.abc import Sequence
@@ -55,7 +57,7 @@ from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.releases import Release, named_release, release_in
 from fencepost.model.configuration.resource_settings import check_topic, static_values
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
-from fencepost.model.configuration.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
+from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault
@@ -74,8 +76,6 @@ PLAIN, TRANSACTIONS = "plain", "transactions"
 WORKLOADS = (PLAIN, TRANSACTIONS)
 #: The modes that have ZooKeeper servers.
 ON_ZOOKEEPER = ("zk", "migration")
-#: Kafka recommends three or five voters. The model is tested with up to seven.
-MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
 #: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
 #: short. Hand-written faults may come late, and Kafka's default timeouts and a migration need more time.
 GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
@@ -219,114 +219,17 @@ def varies_clients(seed: int) -> bool:
     return use_of(seed) != SINGLE_SEED
 
 
-def spec_from_data(data: Any, where: str) -> RunSpec:
-    """Read a spec. Raises InputError for a field that is missing, unknown or out of range."""
-    if isinstance(data, dict) and "target" in data:
-        raise InputError(
-            f"{where}: a run on real servers cannot be replayed, because it is not deterministic; "
-            f"`fencepost real {data['target']} --schedule RUN_DIR` injects the same faults again"
-        )
-    reader = FieldReader(data, where, "a spec")
-    if reader.take("version", whole(1), VERSION) != VERSION:
-        raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads version {VERSION}")
-    mode = reader.take("mode", one_of(MODES), "kraft")
-    shape = _shape(reader.take("shape", is_a(dict, "an object"), {}), mode, where)
-    spec = RunSpec(
-        seed=reader.take("seed", whole(0)),
-        mode=mode,
-        profile=reader.take("profile", one_of(PROFILES), "campaign"),
-        shape=shape,
-        duration_us=reader.take("duration_us", whole(1), 0),
-        properties=reader.take("properties", texts, {}),
-        topic_config=reader.take("topic_config", texts, {}),
-        consumer_config=reader.take("consumer_config", texts, {}),
-        zookeeper_properties=reader.take("zookeeper_properties", texts, {}) if mode in ON_ZOOKEEPER else {},
-        bugs=tuple(reader.take("bugs", list_of_texts, [])),
-        excuses=reader.take("excuses", is_a(bool, "true or false"), True),
-        workload=reader.take("workload", is_a((list, type(None)), "a list or null"), None),
-        faults=reader.take("faults", is_a((list, type(None)), "a list or null"), None),
-        steady=reader.take("steady", is_a(bool, "true or false"), False),
-        sources=reader.take("sources", texts, {}),
-        producer_properties=reader.take("producer_properties", texts, {}),
-        consumer_properties=reader.take("consumer_properties", texts, {}),
-        assignments=reader.take("assignments", is_a(dict, "an object"), {}),
-    )
-    reader.finish()
-    spec = in_stored_form(spec, where)
-    check_spec(spec, where)
-    return spec
 
 
-def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
-    """Return the spec with its operations and faults read: short forms and Kafka's spellings are converted.
-
-    Raises InputError, which names the operation or the fault, and the field.
-    """
-    workload, faults = spec.workload, spec.faults
-    if workload is not None:
-        workload = read_operations(workload, where, spec.shape.clients)
-    if isinstance(faults, list | tuple):
-        faults = [
-            stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}")
-            for index, fault in enumerate(faults)
-        ]
-    if faults is not None:
-        check_faults(faults, where)
-    return replace(spec, workload=workload, faults=faults)
 
 
-def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_written: bool = False) -> None:
-    """Raise InputError if the spec cannot be run.
-
-    schedule: the name of the schedule's file in messages, if it differs from `where`.
-    hand_written: also refuse faults that could never be injected, and operations that could never start.
-    """
-    check_shape(spec.shape, where)
-    check_racks(spec.shape, spec.mode, where)
-    spec = in_stored_form(spec, schedule or where)
-    read_server_properties(Property(name, value, where) for name, value in spec.properties.items())
-    read_topic_properties(Property(name, value, where) for name, value in spec.topic_config.items())
-    read_old_consumer_properties(Property(name, value, where) for name, value in spec.consumer_config.items())
-    for scope, given in (("producer", spec.producer_properties), ("consumer", spec.consumer_properties)):
-        read_client_file(
-            (Property(name, value, where) for name, value in given.items()), scope, RELEASE_OF_MODE[spec.mode]
-        )
-    read_zookeeper_properties(
-        [Property(name, value, where) for name, value in spec.zookeeper_properties.items()], typed=True
-    )
-    config = config_of(spec)
-    if (release := spec.release) is not None:
-        check_topic(spec.topic_config, release.name, spec.mode, static_values(config.properties, release.name), where)
-    min_isr = spec.topic_config.get("min.insync.replicas")
-    if min_isr is not None and int(min_isr) > config.kafka.default_replication_factor:
-        raise InputError(
-            f"{where}: min.insync.replicas={min_isr}: must be at most "
-            f"default.replication.factor ({config.kafka.default_replication_factor})"
-        )
-    check_assignments(spec.assignments, spec.shape, config.kafka, where)
-    if spec.workload_kind not in ("", *WORKLOADS):
-        raise InputError(f"{where}: the workload is {spec.workload_kind!r:.60}; it must be {' or '.join(WORKLOADS)}")
-    if config.consumer.is_used and uses_transactions(spec):
-        raise InputError(f"{where}: consumers before Kafka 0.9 know no transactions; leave their properties out")
-    if spec.faults is not None:
-        _check_schedule(spec, config, schedule or where, hand_written)
-    if spec.workload is not None:
-        check_groups(config, spec.mode, spec.workload)
-    if spec.workload and hand_written:
-        last = max(spec.workload, key=lambda operation: operation["at_us"])
-        end_us = phases(spec.mode, spec.duration_us, config, spec.shape).end_us
-        if last["at_us"] >= end_us:
-            raise InputError(
-                f"{schedule or where}: a {last['f']} is due at {seconds(last['at_us'])}, but the run ends "
-                f"at {seconds(end_us)}; give it an earlier `at`, or the run a longer duration"
-            )
 
 
 def config_of(spec: RunSpec) -> EffectiveConfig:
     """Return the effective configuration of a run. Raises InputError if settings contradict each other."""
-    if spec.mode != "zk":
-        for name, value in spec.consumer_config.items():
-            raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
+    if spec.mode != "zk" and spec.consumer_config:
+        name, value = next(iter(spec.consumer_config.items()))
+        raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     servers = kafka_config_with(spec.bugs, spec.mode, spec.properties)
     if (release := spec.release) is not None:
@@ -382,56 +285,12 @@ def _loses_majority(spec: RunSpec) -> bool:
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers
 
 
-def check_duration(duration_us: int | None, where: str) -> None:
-    """Raise InputError if a fault phase of this length is too short."""
-    if duration_us is not None and duration_us < MIN_DURATION_US:
-        raise InputError(f"{where}: must be at least 1s; a cluster needs that long to start")
 
 
-def check_faults(faults: Any, where: str) -> list[Fault]:
-    """Read a schedule. Raises InputError, which names the fault and the field."""
-    if not isinstance(faults, list):
-        raise InputError(
-            f"{where}: a schedule must be a list of faults, as in [{{...}}, {{...}}], not {_json_word(faults)}"
-        )
-    try:
-        schedule = schedule_from_data(faults, where)
-    except FaultError as error:
-        raise InputError(str(error)) from None
-    for index, fault in enumerate(schedule):
-        if fault.setting is not None:
-            name, _, value = fault.setting.partition("=")
-            read_topic_properties([Property(name, value, f"{where}: fault {index}: setting")])
-    return schedule
 
 
-def _json_word(value: Any) -> str:
-    return {dict: "an object without a list `faults`", str: "a text", type(None): "null"}.get(type(value), "a number")
 
 
-def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
-    """Raise InputError if the schedule is impossible in the spec's cluster."""
-    faults, shape = check_faults(spec.faults, where), spec.shape
-    setting = Topology(
-        spec.mode,
-        () if spec.mode == "zk" else shape.controller_ids(),
-        shape.broker_ids(),
-        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (),
-        shape.client_ids(),
-        shape.rack_members(),
-        config.kafka.log_directories,
-    )
-    try:
-        check_schedule(faults, setting, where)
-        if hand_written:
-            partitions = {
-                **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
-                OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions,
-                TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions,
-            }
-            check_hand_written(faults, setting, partitions, spec.duration_us, where)
-    except FaultError as error:
-        raise InputError(str(error)) from None
 
 
 def asked_in_header(faults: Sequence[dict[str, Any]]) -> Header:
@@ -453,54 +312,5 @@ def asked_in_header(faults: Sequence[dict[str, Any]]) -> Header:
     )
 
 
-def check_shape(shape: Shape, where: str) -> None:
-    """Raise InputError if the model does not support these numbers of nodes or these ids."""
-    for name, value, highest in (
-        ("controllers", shape.controllers, MAX_CONTROLLERS),
-        ("brokers", shape.brokers, MAX_BROKERS),
-        ("clients", shape.clients, MAX_CLIENTS),
-        ("zookeepers", shape.zookeepers, MAX_ZOOKEEPERS),
-    ):
-        if not 1 <= value <= highest:
-            raise InputError(f"{where}: {name}={value}: must be a whole number from 1 to {highest}")
-    if shape.combined and shape.brokers < shape.controllers:
-        raise InputError(
-            f"{where}: brokers={shape.brokers}: must be at least the number of controllers "
-            f"({shape.controllers}); with --combined each of them is a broker too"
-        )
-    for name, ids, number in (
-        ("broker_ids", shape.own_broker_ids, shape.brokers),
-        ("controller_ids", shape.own_controller_ids, shape.controllers),
-    ):
-        if ids and len(set(ids)) != number:
-            raise InputError(f"{where}: {name} must have one id for each of {number} nodes")
-    others = () if shape.combined else shape.controller_ids()
-    if len({*shape.broker_ids(), *others}) < shape.brokers + len(others) or not all(
-        0 <= node_id < FIRST_CLIENT_ID for node_id in (*shape.broker_ids(), *others)
-    ):
-        raise InputError(
-            f"{where}: the ids of brokers and controllers must differ, and be from 0 to {FIRST_CLIENT_ID - 1}"
-        )
 
 
-def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
-    reader = FieldReader(data, where, "shape")
-    default = Shape()
-    brokers = reader.take("brokers", whole(1), default.brokers)
-    clients = reader.take("clients", whole(1), default.clients)
-    broker_ids = tuple(reader.take("broker_ids", whole_numbers, []))
-    if mode == "zk":
-        zookeepers = reader.take("zookeepers", whole(1), default.zookeepers)
-        shape = Shape(brokers=brokers, clients=clients, zookeepers=zookeepers, own_broker_ids=broker_ids)
-    else:
-        controllers = reader.take("controllers", whole(1), default.controllers)
-        combined, zookeepers = default.combined, default.zookeepers
-        if mode == "migration":
-            zookeepers = reader.take("zookeepers", whole(1), zookeepers)
-        else:
-            combined = reader.take("combined", is_a(bool, "true or false"), combined)
-        controller_ids = tuple(reader.take("controller_ids", whole_numbers, []))
-        shape = Shape(controllers, brokers, clients, combined, zookeepers, broker_ids, controller_ids)
-    racks: dict[str, Any] = {name: tuple(reader.take(name, is_a(list, "a list"), [])) for name in RACK_FIELDS}
-    reader.finish()
-    return replace(shape, **racks)

@@ -1,4 +1,4 @@
-"""Checks that the racks, the replica assignments and the consumers of a spec fit its cluster."""
+"""Checks that the model supports a spec's cluster, and that the racks, assignments and consumers fit that cluster."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -13,10 +13,44 @@ from fencepost.model.client.groups.membership import SETTING_FIELDS
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import GROUP_PROTOCOLS
 from fencepost.model.configuration.modelled import CLIENT_ASSIGNORS, KafkaConfig, assignor_names
-from fencepost.model.configuration.shape import Shape
+from fencepost.model.configuration.shape import FIRST_CLIENT_ID, MAX_ZOOKEEPERS, Shape
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 
 RACK_FIELDS = ("racks", "controller_racks", "zookeeper_racks")
+#: Kafka recommends three or five voters. The model is tested with up to seven.
+MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
+
+
+def check_shape(shape: Shape, where: str) -> None:
+    """Raise InputError if the model does not support these numbers of nodes or these ids."""
+    for name, value, highest in (
+        ("controllers", shape.controllers, MAX_CONTROLLERS),
+        ("brokers", shape.brokers, MAX_BROKERS),
+        ("clients", shape.clients, MAX_CLIENTS),
+        ("zookeepers", shape.zookeepers, MAX_ZOOKEEPERS),
+    ):
+        if not 1 <= value <= highest:
+            raise InputError(f"{where}: {name}={value}: must be a whole number from 1 to {highest}")
+    if shape.combined and shape.brokers < shape.controllers:
+        raise InputError(
+            f"{where}: brokers={shape.brokers}: must be at least the number of controllers "
+            f"({shape.controllers}); with --combined each of them is a broker too"
+        )
+    for name, ids, number in (
+        ("broker_ids", shape.own_broker_ids, shape.brokers),
+        ("controller_ids", shape.own_controller_ids, shape.controllers),
+    ):
+        if ids and len(set(ids)) != number:
+            raise InputError(f"{where}: {name} must have one id for each of {number} nodes")
+    node_ids = set(shape.broker_ids())
+    node_count = shape.brokers
+    if not shape.combined:
+        node_ids.update(shape.controller_ids())
+        node_count += len(shape.controller_ids())
+    if len(node_ids) < node_count or not all(0 <= node_id < FIRST_CLIENT_ID for node_id in node_ids):
+        raise InputError(
+            f"{where}: the ids of brokers and controllers must differ, and be from 0 to {FIRST_CLIENT_ID - 1}"
+        )
 
 
 def check_racks(shape: Shape, mode: str, where: str) -> None:

@@ -12,7 +12,8 @@ from typing import Any, Self
 
 from fencepost.harness.payloads.schemas import KnownSchemas
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
+from fencepost.harness.simulation.spec import asked_in_header, config_of, with_required_quorum
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
 from fencepost.harness.wire.broker.census import Census

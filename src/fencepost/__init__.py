@@ -30,7 +30,8 @@ if TYPE_CHECKING:
     from fencepost.harness.debugger.stored_run import StoredRun, open_run
     from fencepost.harness.checking.history_check import HistoryResult, check_history
     from fencepost.harness.runs.run import RunResult, run, store_run
-    from fencepost.harness.simulation.spec import RunSpec, spec_from_data
+    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.harness.simulation.spec_reading import spec_from_data
     from fencepost.histories.errors import FencepostError
     from fencepost.histories.event import Event
     from fencepost.histories.history import History, read_history
@@ -47,7 +48,7 @@ _HOMES = {
     "FencepostError": "histories.errors", "History": "histories.history",
     "PartitionState": "harness.debugger.cluster_state", "RunResult": "harness.runs.run", "RunSpec": "harness.simulation.spec",
     "Shape": "model.configuration.shape", "StoredRun": "harness.debugger.stored_run", "open_run": "harness.debugger.stored_run",
-    "read_history": "histories.history", "run": "harness.runs.run", "spec_from_data": "harness.simulation.spec",
+    "read_history": "histories.history", "run": "harness.runs.run", "spec_from_data": "harness.simulation.spec_reading",
     "store_run": "harness.runs.run", "HistoryResult": "harness.checking.history_check", "check_history": "harness.checking.history_check",
 }
 

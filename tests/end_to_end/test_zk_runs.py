@@ -13,7 +13,8 @@ from steady_workload import example_spec, with_steady_workload
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec, spec_from_data
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.model.configuration.shape import Shape
 
 

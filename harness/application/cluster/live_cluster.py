@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.cluster import injection, recovery
+from fencepost.harness.application.cluster import ending, injection, recovery
 from fencepost.harness.application.cluster.control import routes_of
 from fencepost.harness.application.cluster.control_port import ControlPort
 from fencepost.harness.application.cluster.services import RunningServices
@@ -341,9 +341,10 @@ class LiveCluster:
         """
         __tracebackhide__ = True
         services = self.course.deployment.services
-        if not (command or (command is None and services[0].command.words and not self._supervisors)):
+        starts_services = command is None and bool(services[0].command.words) and not self._supervisors
+        if not command and not starts_services:
             raise InputError("start: the command is empty")
-        if command and services[1:]:
+        if command and len(services) > 1:
             raise InputError("start: the file has several services, so one command cannot replace theirs; leave it out")
 
         def supervise(own: Command, instances: Sequence[int] = ()) -> Supervisor:
@@ -381,21 +382,15 @@ class LiveCluster:
         """
         __tracebackhide__ = True
         self._require_running("there is nothing to wait for")
-        timeout_us, watch = arguments.read_time_us("timeout", timeout), ProgressWatch(self.server, self.course)
+        timeout_us = arguments.read_time_us("timeout", timeout)
+        watch = ProgressWatch(self.server, self.course)
         if self._services is not None and not self._services.wait_for_feed():
             self.assert_valid()
-        deadline = self.server.monotonic_s() + timeout_us / 1_000_000
-        while not (status := watch.status(group)).is_caught_up:
-            if status.is_stalled or self.server.error is not None or any(one.failures for one in self._supervisors):
-                break
-            if self.server.monotonic_s() > deadline:
-                late = f"the application had not caught up after {duration(timeout_us)}: {status.words}"
-                self.course.gaps.append(Gap(GapKind.UNFINISHED, late))
-                break
-            self.server.sleep(WATCH_S)
-        else:
+        status = watch.wait(group, timeout_us, has_failed=lambda: any(one.failures for one in self._supervisors))
+        if status.is_caught_up:
             return
-        self.course.must_catch_up, self.course.stuck = True, status.behind
+        self.course.must_catch_up = True
+        self.course.stuck = status.behind
         self.assert_valid()
         raise AssertionError(f"the application did not catch up: {status.words}")
 
@@ -431,7 +426,7 @@ class LiveCluster:
         """Stop the cluster, let it recover in virtual time, and check what the clients did. Close your own first."""
         if self.last_result is None:
             self.stop(watch)
-            self.course.gaps += self._wire_gaps(self.course)
+            self._note_final_gaps(self.course)
             recovery.finish(self.server, self.server.execution, self.course)
             self.last_result = check_application(self.server.execution, self.course, self.server.lag, watch)
         return self.last_result
@@ -445,20 +440,15 @@ class LiveCluster:
         if not self.server.execution.is_simulated:
             raise InputError("a run on real brokers has its verdict only at the end")
         with self.server.locked() as running:
-            recording, context = running.recording, running.context
-            course = copy.deepcopy(replace(self.course, input_ids=None, baseline=None, must_catch_up=False))
-            course.ended_us, course.was_stopped = running.cluster.now_us, True
+            course = ending.as_if_stopped(self.course, running.cluster.now_us)
             self._note_requests(course, running)
-            course.gaps += self._wire_gaps(course)
+            self._note_final_gaps(course)
             for supervisor in self._supervisors:
-                self._note_processes(course, supervisor)
-            at_sockets = context.gaps.copy(), context.refused.copy(), context.shut_out.copy()
+                ending.note_processes(course, supervisor)
+            snapshot = ending.Snapshot(running)
         if self._commands or self.course.baseline is not None:
             course.gaps.append(Gap(GapKind.UNFINISHED, "the checking commands and the baseline count only at the end"))
-        replay = WireExecution.replaying(recording)
-        replay.schemas = running.schemas
-        replay.run_until(course.ended_us)
-        replay.context.gaps, replay.gateway.refused, replay.context.shut_out = at_sockets
+        replay = snapshot.replay()
         recovery.finish(self.server, replay, self.course)
         return check_application(replay, course, self.server.lag)
 
@@ -471,54 +461,26 @@ class LiveCluster:
             raise AssertionError(result.python_words())
 
     def _stop_application(self) -> None:
-        course, supervisors = self.course, self._supervisors
         if self._services is not None:
             self._services.close()
-        if supervisors:
-            with self.server.locked() as execution:
-                course.ended_us, course.requests = execution.cluster.now_us, dict(execution.census.tallies)
-                course.suspects = suspects_in(course.requests, execution.recorder.events, course.ended_us)
-            course.was_stopped = not all(supervisor.has_ended for supervisor in supervisors)
-            course.environment_gap = load.why_processes_were_late(supervisors) or course.environment_gap
-        with contextlib.ExitStack() as closing:
-            for supervisor in supervisors:
-                supervisor.stuck = course.stuck
-                closing.callback(supervisor.close)
-        # The last lines are shown, so they should be those of the service that is in trouble.
-        for supervisor in sorted(supervisors, key=lambda one: bool(one.failures or one.waits)):
-            self._note_processes(course, supervisor)
-            name = f"{supervisor.service}: " if course.deployment.services[1:] else ""
-            course.output = [*course.output, *(name + line for line in supervisor.output)][-LINES:]
-            course.waits += supervisor.waits
-        if supervisors or self._commands:
+        ending.stop_processes(self.server, self.course, self._supervisors)
+        if self._supervisors or self._commands:
             self.server.sleep(recovery.DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
-            self._note_requests(course, execution)
+            self._note_requests(self.course, execution)
 
-    def _note_processes(self, course: Course, supervisor: Supervisor) -> None:
-        course.note_failures(supervisor.failures)
-        course.signalled = [*(course.signalled or ()), *supervisor.signalled()]
-        course.exits += supervisor.exits
-        course.restarts += supervisor.restarts
 
     def _note_requests(self, course: Course, execution: WireExecution) -> None:
         course.environment_gap = course.environment_gap or recovery.why_unavailable(execution)
         self.dependencies.note_gaps(course)
         course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
 
-    def _wire_gaps(self, course: Course) -> list[Gap]:
-        execution = self.server.execution
-        gaps = [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
-        if (absent := why_not_connected(execution, course, self.has_processes)) is not None:
-            gaps.append(Gap(GapKind.NOT_CHECKED, absent.words))
-            course.not_connected = absent.words if self.has_processes or course.failures else None
-            course.quoted_refusals = list(absent.quoted)
+    def _note_final_gaps(self, course: Course) -> None:
+        course.gaps += [Gap(GapKind.NOT_CHECKED, gap) for gap in (*self.gaps, *self.unknown_topics)]
+        ending.note_if_not_connected(self.server, course, self.has_processes)
         if self.refusal is not None:
-            gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
-        if (why := load.why_cluster_was_late(execution, course, self.server.lag)) is not None:
-            course.environment_gap = why
-            gaps.append(Gap(GapKind.LATE_CLUSTER, why))
-        return gaps
+            course.gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
+        ending.note_if_cluster_was_late(self.server, course)
 
 
 class DeployedCluster(LiveCluster):

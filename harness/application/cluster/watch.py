@@ -28,6 +28,9 @@ from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import AppAssignment, AppFetch, AppProduce
+from collections.abc import Callable
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.histories.durations import duration
 
 #: The time between two looks at the application's progress.
 WATCH_S = 0.25
@@ -101,24 +104,50 @@ class ProgressWatch:
 
     def status(self, group: str | None = None) -> Status:
         """Return the status of the application, or of one group. With many records, it may be a few seconds old."""
-        # More input may have come since it had caught up.
-        if (began_s := self._server.monotonic_s()) >= self._next_s or self._status.is_caught_up:
-            with self._server.locked() as execution:
-                now_us, has_all_logs = execution.cluster.now_us, self._read(execution)
-                next_fault_us = self._next_fault_us(execution)
+        began_s = self._server.monotonic_s()
+        # "Caught up" is never reused, because more input may have come since.
+        if began_s < self._next_s and not self._status.is_caught_up:
+            return self._status
+        with self._server.locked() as execution:
+            now_us = execution.cluster.now_us
+            has_all_logs = self._read(execution)
+            next_fault_us = self._next_fault_us(execution)
+        progress = Progress(self._reader, now_us, has_ended=False)
+        if progress.has_late_output and self._unopened:
+            self._read_contents(now_us)
             progress = Progress(self._reader, now_us, has_ended=False)
-            if progress.has_late_output and self._unopened:
-                self._read_contents(now_us)
-                progress = Progress(self._reader, now_us, has_ended=False)
-            self._status = self._assess(progress, group, has_all_logs, next_fault_us)
-            # In virtual time, when it looks must not depend on the machine.
-            real_s = (self._server.monotonic_s() - began_s) / _SHARE
-            if self._course.is_seeded and self.healed_us > now_us + _PATIENCE_US:
-                real_s = max(real_s, _DURING_FAULT_S)
-            is_awaited = self._course.must_catch_up or self._course.deployment.runs_until_stopped
-            virtual_s = (_VIRTUAL_S + self._events * _EVENT_S) * (1 if is_awaited else _RARER)
-            self._next_s = began_s + (real_s if self._server.is_real_time else virtual_s)
+        self._status = self._assess(progress, group, has_all_logs, next_fault_us)
+        self._next_s = began_s + self._interval_s(self._server.monotonic_s() - began_s, now_us)
         return self._status
+
+    def wait(self, group: str | None, timeout_us: int, has_failed: Callable[[], bool]) -> Status:
+        """Wait until the application has caught up, stalled or failed, and return its last status.
+
+        If the timeout comes first, the course gets a gap, so the run cannot be valid.
+        """
+        server = self._server
+        deadline_s = server.monotonic_s() + timeout_us / 1_000_000
+        while True:
+            status = self.status(group)
+            if status.is_caught_up or status.is_stalled or server.error is not None or has_failed():
+                return status
+            if server.monotonic_s() > deadline_s:
+                late = f"the application had not caught up after {duration(timeout_us)}: {status.words}"
+                self._course.gaps.append(Gap(GapKind.UNFINISHED, late))
+                return status
+            server.sleep(WATCH_S)
+
+    def _interval_s(self, cost_s: float, now_us: int) -> float:
+        """Return the time until the next look, after one that took `cost_s`."""
+        course = self._course
+        if not self._server.is_real_time:
+            # A run in virtual time must repeat exactly, so the machine's speed must not count.
+            interval_s = _VIRTUAL_S + self._events * _EVENT_S
+            is_awaited = course.must_catch_up or course.deployment.runs_until_stopped
+            return interval_s if is_awaited else interval_s * _RARER
+        if course.is_seeded and self.healed_us > now_us + _PATIENCE_US:
+            return max(cost_s / _SHARE, _DURING_FAULT_S)
+        return cost_s / _SHARE
 
     def _read(self, execution: WireExecution) -> bool:
         """Pass on the new events and the current logs. Return whether each partition with records has a leader."""
@@ -191,11 +220,7 @@ class ProgressWatch:
         self._done_us = (self._done_us or now_us) if awaited is None else None
         quiet_us = now_us - max(self._active_us, healed_us)
         has_offsets = bool(standings) and all(one.partitions and one not in progress.unseen for one in standings)
-        wanted_us = _SETTLED_US if has_offsets else self._quiet_for_us(progress)
-        # A topic that a group has not committed may be one for retries, whose first record is still to be processed.
-        if undecided := [one for one in standings if one.exempt]:
-            is_lacking = any(map(progress.lacks_output, undecided))
-            wanted_us = max(wanted_us, progress.limit_us if is_lacking else _QUIET_US)
+        wanted_us = self._required_quiet_us(progress, standings, has_offsets)
         if awaited is None and self._owes_output(now_us):
             wanted_us = max(wanted_us, progress.limit_us)
         if next_fault_us is not None:
@@ -210,9 +235,9 @@ class ProgressWatch:
             self._back_from_us = healed_us
         instances = [instance for one in behind for instance in one.group.instances]
         return Status(
-            is_done,
-            bool(progress.stalls),
-            awaited or quiet,
+            is_caught_up=is_done,
+            is_stalled=bool(progress.stalls),
+            words=awaited or quiet,
             has_recovered=is_working or awaited is None,
             is_back=self._back_from_us == healed_us,
             is_starting=progress.is_starting,
@@ -234,7 +259,19 @@ class ProgressWatch:
         accepted = set(spec.hashes_of_texts(self._course.accepted_ids))
         return bool(accepted & written and accepted - written)
 
-    def _quiet_for_us(self, progress: Progress) -> int:
+    def _required_quiet_us(self, progress: Progress, standings: Sequence[Standing], has_offsets: bool) -> int:
+        """Return how long these groups must be quiet to count as done.
+
+        has_offsets: the committed offsets show the progress of each.
+        """
+        quiet_us = _SETTLED_US if has_offsets else self._quiet_without_offsets_us(progress)
+        # A topic that a group has not committed may be one for retries, whose first record is still to be processed.
+        undecided = [standing for standing in standings if standing.exempt]
+        if any(map(progress.lacks_output, undecided)):
+            return max(quiet_us, progress.limit_us)
+        return max(quiet_us, _QUIET_US) if undecided else quiet_us
+
+    def _quiet_without_offsets_us(self, progress: Progress) -> int:
         """The whole time limit is for work that is not visible or has not begun, and for a relay with rows left."""
         topics = self._reader.facts.topics
         visible = {topic for sources, sinks in topics if sinks for topic in sources}

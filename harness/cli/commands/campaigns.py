@@ -127,7 +127,8 @@ def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: P
     from fencepost.harness.cli.commands import campaign_output
     from fencepost.harness.search import soak as soaks
     from fencepost.harness.search.results import CampaignConfig
-    from fencepost.harness.simulation.spec import RunSpec, check_duration
+    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.harness.simulation.spec_validation import check_duration
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
 

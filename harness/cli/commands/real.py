@@ -90,7 +90,8 @@ def zookeeper(nodes: int, clients: int, zookeeper_properties: Path | None, **opt
     from fencepost.harness.cli.configuration_files import properties_of
     from fencepost.harness.cluster_files.forms import Form
     from fencepost.harness.real.java.distributions import zookeeper_class_path
-    from fencepost.harness.simulation.spec import MAX_CLIENTS, MAX_ZOOKEEPERS
+    from fencepost.harness.simulation.spec_checks import MAX_CLIENTS
+    from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
     from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 
     if sys.platform != "linux":

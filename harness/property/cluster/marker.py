@@ -7,7 +7,9 @@ from typing import Any
 
 from fencepost.harness.property.context import FencepostWarning
 from fencepost.harness.property.defaults import DURATION, SHAPE
-from fencepost.harness.simulation.spec import MODES, WORKLOADS, RunSpec, check_shape, check_spec, config_of
+from fencepost.harness.simulation.spec import MODES, WORKLOADS, RunSpec, config_of
+from fencepost.harness.simulation.spec_checks import check_shape
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.escaping import printable

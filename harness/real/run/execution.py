@@ -105,65 +105,20 @@ def execute(
     interrupted: ends the run early. However the run ends, the nemesis and the clients are stopped and the cluster is
         restored. An exception of the nemesis is raised again.
     """
-    clock = cluster.clock
-    faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(spec.faults)]
-    injector = Injector(cluster, faults, lambda index: Stream(spec.seed, f"fault {index}"))
-    cluster.fired_faults = injector.fired
-    _skip_missing_nodes(cluster, faults, injector)
-    healed = threading.Event()
-
-    def heal() -> None:
-        if not healed.is_set():
-            injector.heal(recovery_us)
-        healed.set()
-
-    def delays_heal() -> bool:
-        return isinstance(clients, Prolonging) and clients.delays_heal
-
-    def heal_when_due() -> None:
-        if delays_heal():
-            clock.schedule(int(_POLL_INTERVAL_S * 1_000_000), heal_when_due)
-        else:
-            heal()
-
-    def is_recovered() -> bool:
-        cluster.restart_exited(injector.outside())
-        return clients.have_ended and (not cluster.recovery_checked or cluster.has_recovered())
-
-    def wait(is_over: Callable[[], bool], until_us: int) -> None:
-        while not (is_over() or interrupted.is_set()) and clock.now_us < until_us:
-            if clock.failure is not None:
-                raise clock.failure
-            if clock.now_us < spec.duration_us and not (healed.is_set() or isinstance(clients, Script)):
-                watch.at(clock.now_us / 1_000_000, f"{len(cluster.recorder.events):,} events")
-            time.sleep(_POLL_INTERVAL_S)
-
+    phases = _Phases(cluster, clients, spec, recovery_us, watch, interrupted)
     observer = threading.Thread(target=_poll_loop, args=(cluster,), name="observer", daemon=True)
-    if isinstance(clients, Script):
-        clients.direct(injector, heal)
-    clock.schedule(0, injector.start)
-    clock.schedule(spec.duration_us, heal_when_due)
-    clock.begin()
+    phases.schedule_faults()
+    cluster.clock.begin()
     try:
         observer.start()
         clients.start()
-        if isinstance(clients, Script):
-            watch.begin("reproducing the flaw")
-        else:
-            watch.begin("injecting faults", "seconds", spec.duration_us / 1_000_000)
-        wait(lambda: healed.is_set() or clients.have_ended, spec.duration_us)
-        if delays_heal():
-            watch.begin("finishing the upgrade")
-            wait(lambda: clients.have_ended or not delays_heal(), sys.maxsize)
-        wait(lambda: healed.is_set() or clients.have_ended, max(clock.now_us, spec.duration_us) + _LATE_HEAL_US)
-        if healed.is_set():
-            watch.begin("recovering", limit_s=recovery_us / 1_000_000)
-            clients.begin_recovery()
-            wait(is_recovered, clock.now_us + recovery_us + _BEYOND_RECOVERY_US)
+        phases.wait_for_heal()
+        if phases.is_healed:
+            phases.wait_for_recovery()
         if interrupted.is_set():
-            cluster.give_up(f"it was interrupted at {seconds(clock.now_us)}")
-        elif not healed.is_set():
-            cluster.give_up(f"it was ended at {seconds(clock.now_us)}, before all faults were over")
+            cluster.give_up(f"it was interrupted at {seconds(cluster.clock.now_us)}")
+        elif not phases.is_healed:
+            cluster.give_up(f"it was ended at {seconds(cluster.clock.now_us)}, before all faults were over")
     finally:
         watch.begin("stopping the clients")
         _stop(cluster, clients, observer)
@@ -172,6 +127,94 @@ def execute(
     cluster.record_exits()
     cluster.read_final_state()
     cluster.recorder.fault(0, "quiet-end", None, cluster.describe())
+
+
+class _Phases:
+    """The fault period and the recovery period of one run. The clock's thread heals, and the caller's thread waits."""
+
+    def __init__(
+        self,
+        cluster: RealCluster,
+        clients: Clients,
+        spec: RealRunSpec,
+        recovery_us: int,
+        watch: ProgressListener,
+        interrupted: threading.Event,
+    ) -> None:
+        self._cluster = cluster
+        self._clock = cluster.clock
+        self._clients = clients
+        self._duration_us = spec.duration_us
+        self._recovery_us = recovery_us
+        self._watch = watch
+        self._interrupted = interrupted
+        self._healed = threading.Event()
+        self._faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(spec.faults)]
+        self._injector = Injector(cluster, self._faults, lambda index: Stream(spec.seed, f"fault {index}"))
+
+    @property
+    def is_healed(self) -> bool:
+        return self._healed.is_set()
+
+    def schedule_faults(self) -> None:
+        """Put the faults and the heal on the clock, which has not begun yet."""
+        self._cluster.fired_faults = self._injector.fired
+        _skip_missing_nodes(self._cluster, self._faults, self._injector)
+        if isinstance(self._clients, Script):
+            self._clients.direct(self._injector, self._heal)
+        self._clock.schedule(0, self._injector.start)
+        self._clock.schedule(self._duration_us, self._heal_when_due)
+
+    def wait_for_heal(self) -> None:
+        """Wait for the end of the fault period. Return without a heal if the clients end, or if it is too late."""
+        if isinstance(self._clients, Script):
+            self._watch.begin("reproducing the flaw")
+        else:
+            self._watch.begin("injecting faults", "seconds", self._duration_us / 1_000_000)
+        self._wait(self._is_fault_period_over, self._duration_us)
+        if self._is_heal_delayed():
+            self._watch.begin("finishing the upgrade")
+            self._wait(lambda: self._clients.have_ended or not self._is_heal_delayed(), sys.maxsize)
+        self._wait(self._is_fault_period_over, max(self._clock.now_us, self._duration_us) + _LATE_HEAL_US)
+
+    def wait_for_recovery(self) -> None:
+        """Let the clients do their final operations, and wait for them and the cluster, up to the time limit."""
+        self._watch.begin("recovering", limit_s=self._recovery_us / 1_000_000)
+        self._clients.begin_recovery()
+        self._wait(self._poll_recovery, self._clock.now_us + self._recovery_us + _BEYOND_RECOVERY_US)
+
+    def _heal(self) -> None:
+        if not self.is_healed:
+            self._injector.heal(self._recovery_us)
+        self._healed.set()
+
+    def _heal_when_due(self) -> None:
+        if self._is_heal_delayed():
+            self._clock.schedule(int(_POLL_INTERVAL_S * 1_000_000), self._heal_when_due)
+        else:
+            self._heal()
+
+    def _is_heal_delayed(self) -> bool:
+        return isinstance(self._clients, Prolonging) and self._clients.delays_heal
+
+    def _is_fault_period_over(self) -> bool:
+        return self.is_healed or self._clients.have_ended
+
+    def _poll_recovery(self) -> bool:
+        """Restart the servers that have exited, and return whether the recovery is complete."""
+        cluster = self._cluster
+        cluster.restart_exited(self._injector.outside())
+        return self._clients.have_ended and (not cluster.recovery_checked or cluster.has_recovered())
+
+    def _wait(self, is_over: Callable[[], bool], until_us: int) -> None:
+        clock = self._clock
+        while not (is_over() or self._interrupted.is_set()) and clock.now_us < until_us:
+            if clock.failure is not None:
+                raise clock.failure
+            is_injecting = clock.now_us < self._duration_us and not self.is_healed
+            if is_injecting and not isinstance(self._clients, Script):
+                self._watch.at(clock.now_us / 1_000_000, f"{len(self._cluster.recorder.events):,} events")
+            time.sleep(_POLL_INTERVAL_S)
 
 
 def _skip_missing_nodes(cluster: RealCluster, faults: Sequence[Fault], injector: Injector) -> None:

@@ -12,7 +12,8 @@ from typing import Any
 
 from fencepost.harness.runs.run import RunResult, run_until_broken
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.simulation.spec import RunSpec, check_spec
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.vocabulary import Injected
 from fencepost.nemesis.core.fields import FaultError

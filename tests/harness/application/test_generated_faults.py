@@ -14,7 +14,8 @@ from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, without
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.series import Reference
-from fencepost.harness.simulation.spec import RunSpec, check_spec
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import APPLICATION_POINTS

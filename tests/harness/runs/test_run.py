@@ -16,7 +16,8 @@ from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.runs import recheck, replay
 from fencepost.harness.runs import run as runs
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec, spec_from_data
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import HISTORY, RESULTS, SPEC, read_json
 from fencepost.model.configuration.shape import Shape

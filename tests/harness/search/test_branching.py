@@ -25,7 +25,8 @@ from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed, store_runs
-from fencepost.harness.simulation.spec import RunSpec, check_spec
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.recorder import Recorder, digest
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster

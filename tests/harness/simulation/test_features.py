@@ -6,7 +6,8 @@ import pytest
 
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
-from fencepost.harness.simulation.spec import RunSpec, spec_from_data, uses_transactions
+from fencepost.harness.simulation.spec import RunSpec, uses_transactions
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 
 

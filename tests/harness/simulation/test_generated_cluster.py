@@ -11,7 +11,9 @@ from command_line import Command, in_process
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.simulation.setting_ranges import MINOR_RANGES, PRODUCER_RANGES, SERVER_RANGES
-from fencepost.harness.simulation.spec import RunSpec, check_spec, config_of, spec_from_data
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.simulation.spec_validation import check_spec
 
 SEEDS = range(200)
 

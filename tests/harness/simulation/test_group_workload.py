@@ -7,7 +7,8 @@ import pytest
 from fencepost.harness.cli.configuration_files import consumer_options
 from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
-from fencepost.harness.simulation.spec import RunSpec, check_spec, config_of
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.errors import InputError
 

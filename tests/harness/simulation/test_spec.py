@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from fencepost.harness.simulation.spec import RunSpec, spec_from_data
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
 

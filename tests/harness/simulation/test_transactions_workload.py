@@ -10,7 +10,8 @@ from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.operations.reading import read_operations
-from fencepost.harness.simulation.spec import RunSpec, check_spec, config_of, uses_transactions
+from fencepost.harness.simulation.spec import RunSpec, config_of, uses_transactions
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape

@@ -10,7 +10,8 @@ from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.run import run
-from fencepost.harness.simulation.spec import RunSpec, config_of, spec_from_data
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, effective_config
 from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.properties_file import Property, PropertyError

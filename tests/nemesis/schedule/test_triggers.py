@@ -9,7 +9,8 @@ import pytest
 import fencepost.model
 from fencepost.harness.schedules.schedule_file import read_schedule
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec, check_spec
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.nemesis.core.events import MESSAGES

@@ -9,7 +9,8 @@ from command_line import Command, in_process
 
 from fencepost.harness.schedules.schedule_file import is_spec, read_schedule
 from fencepost.harness.simulation.execution import complete
-from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec, config_of
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec_validation import check_faults, check_spec
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape

@@ -8,7 +8,8 @@ import pytest
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.operations.kinds import KINDS
 from fencepost.harness.simulation.operations.reading import read_operation, read_written
-from fencepost.harness.simulation.spec import RunSpec, check_spec, in_stored_form
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
 from fencepost.histories.errors import InputError
 from fencepost.histories.vocabulary import OPERATIONS
 from fencepost.model.configuration.shape import Shape

@@ -1,0 +1,128 @@
+"""Ends an application's run on a `LiveCluster`, and notes how it went.
+
+The notes go into the run's `Course`, which has what the history does not show: exit codes, last lines of output, and
+gaps, the reasons against VALID. The checkers read it afterwards. A supervisor runs the processes of one command.
+
+A verdict can also be asked for while the run goes on. Then a copy is ended: `as_if_stopped` copies the course, and
+`Snapshot` the simulation.
+"""
+
+import contextlib
+import copy
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Self
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.cluster import injection, recovery
+from fencepost.harness.application.cluster.control import routes_of
+from fencepost.harness.application.cluster.control_port import ControlPort
+from fencepost.harness.application.cluster.services import RunningServices
+from fencepost.harness.application.cluster.topic_access import Data, Headers, Record, Writer, new_record, read_topic, why_unknown
+from fencepost.harness.application.cluster.watch import WATCH_S, ProgressWatch
+from fencepost.harness.application.dependencies.running import RunningDependencies
+from fencepost.harness.application.deployment import arguments
+from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.checking_commands import CheckingCommands
+from fencepost.harness.application.deployment.course import Course, Outputs
+from fencepost.harness.application.deployment.description import Deployment
+from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
+from fencepost.harness.application.deployment.security import GivenUsers, Security
+from fencepost.harness.application.processes.cluster_server import ClusterServer
+from fencepost.harness.application.processes.command import PORT, RUN_DIR, SCHEMA_REGISTRY, Command
+from fencepost.harness.application.processes.instances import Supervisor
+from fencepost.harness.application.processes.output_tail import LINES, hiding, inherited_secrets
+from fencepost.harness.application.processes.real_supervisor import RealSupervisor
+from fencepost.harness.application.registry.client import Registry
+from fencepost.harness.application.results import load
+from fencepost.harness.application.results.client_bugs import suspects_in
+from fencepost.harness.application.results.missed_faults import why_not_connected
+from fencepost.harness.application.results.verdict import ApplicationResult, check_application
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.runtime.shell import ShellCommand
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.server import LOOPBACK, WireServer
+from fencepost.harness.wire.spec import WireSpec
+from fencepost.histories.durations import duration
+from fencepost.histories.errors import InputError
+
+
+def stop_processes(server: ClusterServer, course: Course, supervisors: Sequence[Supervisor]) -> None:
+    """Stop the application's processes, and note how they ended."""
+    if not supervisors:
+        return
+    with server.locked() as execution:
+        course.ended_us = execution.cluster.now_us
+        course.requests = dict(execution.census.tallies)
+        course.suspects = suspects_in(course.requests, execution.recorder.events, course.ended_us)
+    course.was_stopped = not all(supervisor.has_ended for supervisor in supervisors)
+    course.environment_gap = load.why_processes_were_late(supervisors) or course.environment_gap
+    with contextlib.ExitStack() as closing:  # it closes all, even if one raises
+        for supervisor in supervisors:
+            supervisor.stuck = course.stuck
+            closing.callback(supervisor.close)
+    # The last lines are shown, so they should be those of the service that has failed or stalled.
+    for supervisor in sorted(supervisors, key=lambda one: bool(one.failures or one.waits)):
+        note_processes(course, supervisor)
+        prefix = f"{supervisor.service}: " if len(course.deployment.services) > 1 else ""
+        lines = [prefix + line for line in supervisor.output]
+        course.output = [*course.output, *lines][-LINES:]
+        course.waits += supervisor.waits
+
+
+def note_processes(course: Course, supervisor: Supervisor) -> None:
+    """Note the failures, signals, exits and restarts of one command's processes."""
+    course.note_failures(supervisor.failures)
+    course.signalled = [*(course.signalled or ()), *supervisor.signalled()]
+    course.exits += supervisor.exits
+    course.restarts += supervisor.restarts
+
+
+def note_if_not_connected(server: ClusterServer, course: Course, has_processes: bool) -> None:
+    """Add a gap if the application did not use the cluster.
+
+    has_processes: Fencepost has started the application.
+    """
+    absence = why_not_connected(server.execution, course, has_processes)
+    if absence is not None:
+        course.gaps.append(Gap(GapKind.NOT_CHECKED, absence.words))
+        course.not_connected = absence.words if has_processes or course.failures else None
+        course.quoted_refusals = list(absence.quoted)
+
+
+def note_if_cluster_was_late(server: ClusterServer, course: Course) -> None:
+    """Add a gap if the simulation could not keep up with the real clock."""
+    why = load.why_cluster_was_late(server.execution, course, server.lag)
+    if why is not None:
+        course.environment_gap = why
+        course.gaps.append(Gap(GapKind.LATE_CLUSTER, why))
+
+
+def as_if_stopped(course: Course, now_us: int) -> Course:
+    """Return a copy in which the application is stopped now. It lacks the expectations that need the real end."""
+    stopped = replace(course, input_ids=None, baseline=None, must_catch_up=False, ended_us=now_us, was_stopped=True)
+    return copy.deepcopy(stopped)
+
+
+class Snapshot:
+    """What is needed to repeat a running simulation up to now. Take it under the server's lock."""
+
+    def __init__(self, running: WireExecution) -> None:
+        self._recording = running.recording
+        self._schemas = running.schemas
+        self._now_us = running.cluster.now_us
+        # These arise at the sockets, which a replay does not have.
+        self._gaps = running.context.gaps.copy()
+        self._refused = running.context.refused.copy()
+        self._shut_out = running.context.shut_out.copy()
+
+    def replay(self) -> WireExecution:
+        """Return a second simulation in the state of the snapshot. This is slow, and needs no lock."""
+        replay = WireExecution.replaying(self._recording)
+        replay.schemas = self._schemas
+        replay.run_until(self._now_us)
+        replay.context.gaps = self._gaps
+        replay.gateway.refused = self._refused
+        replay.context.shut_out = self._shut_out
+        return replay

@@ -1,0 +1,181 @@
+"""Refuses a spec, the input of a simulated run, if it cannot be run.
+
+Each function raises InputError at the first mistake. `where` names the file or the option that the user must correct,
+and begins the message.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+from fencepost.harness.simulation.features import Feature, feature_of
+from fencepost.harness.simulation.json_fields import FieldReader, is_a, list_of_texts, one_of, texts, whole, whole_numbers
+from fencepost.harness.simulation.operations.kinds import TRANSACTIONAL
+from fencepost.harness.simulation.operations.reading import read_operations
+from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_assignments, check_groups, check_racks
+from fencepost.harness.simulation.timing import phases
+from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
+from fencepost.harness.text.words import shape_words
+from fencepost.histories.durations import seconds
+from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.header import Header
+from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
+from fencepost.model.configuration.checked import read_old_consumer_properties, read_server_properties, read_topic_properties
+from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
+from fencepost.model.configuration.client import read_client_file
+from fencepost.model.configuration.effective import AS_CONFIGURED, PROFILES, SHORTENED, EffectiveConfig, effective_config
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, KAFKA_VERSION, RELEASE_OF_MODE, TRANSACTION_VERSION
+from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.releases import Release, named_release, release_in
+from fencepost.model.configuration.resource_settings import check_topic, static_values
+from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
+from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
+from fencepost.model.kernel.randomness import Stream
+from fencepost.model.protocol.consumer_group import CLASSIC
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.core.spellings import stored_form
+from fencepost.nemesis.generators.registry import SINGLE_SEED
+from fencepost.nemesis.generators.selection import ALL, use_of
+from fencepost.nemesis.schedule.lint import check_hand_written
+from fencepost.nemesis.schedule.reading import schedule_from_data
+from fencepost.nemesis.schedule.validation import Topology, check_schedule
+from fencepost.harness.simulation.spec import RunSpec, VERSION, MODES, ON_ZOOKEEPER, WORKLOADS, MIN_DURATION_US, config_of, uses_transactions
+from fencepost.harness.simulation.spec_checks import check_shape
+
+
+def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_written: bool = False) -> None:
+    """Raise InputError if the spec cannot be run.
+
+    schedule: the name of the schedule's file in messages, if it differs from `where`.
+    hand_written: also refuse faults that could never be injected, and operations that could never start.
+    """
+    check_shape(spec.shape, where)
+    check_racks(spec.shape, spec.mode, where)
+    spec = in_stored_form(spec, schedule or where)
+    _check_each_setting(spec, where)
+    config = config_of(spec)
+    _check_topic_settings(spec, config, where)
+    check_assignments(spec.assignments, spec.shape, config.kafka, where)
+    if spec.workload_kind not in ("", *WORKLOADS):
+        raise InputError(f"{where}: the workload is {spec.workload_kind!r:.60}; it must be {' or '.join(WORKLOADS)}")
+    if config.consumer.is_used and uses_transactions(spec):
+        raise InputError(f"{where}: consumers before Kafka 0.9 know no transactions; leave their properties out")
+    if spec.faults is not None:
+        _check_schedule(spec, config, schedule or where, hand_written)
+    if spec.workload is not None:
+        check_groups(config, spec.mode, spec.workload)
+    if hand_written:
+        _check_last_operation(spec, config, schedule or where)
+
+
+def _check_each_setting(spec: RunSpec, where: str) -> None:
+    """Read all settings, because the readers refuse wrong names and values."""
+
+    def properties(settings: dict[str, str]) -> list[Property]:
+        return [Property(name, value, where) for name, value in settings.items()]
+
+    read_server_properties(properties(spec.properties))
+    read_topic_properties(properties(spec.topic_config))
+    read_old_consumer_properties(properties(spec.consumer_config))
+    read_client_file(properties(spec.producer_properties), "producer", RELEASE_OF_MODE[spec.mode])
+    read_client_file(properties(spec.consumer_properties), "consumer", RELEASE_OF_MODE[spec.mode])
+    read_zookeeper_properties(properties(spec.zookeeper_properties), typed=True)
+
+
+def _check_topic_settings(spec: RunSpec, config: EffectiveConfig, where: str) -> None:
+    """Check that the topics' settings fit the release and the brokers' settings."""
+    if (release := spec.release) is not None:
+        check_topic(spec.topic_config, release.name, spec.mode, static_values(config.properties, release.name), where)
+    min_isr = spec.topic_config.get("min.insync.replicas")
+    if min_isr is not None and int(min_isr) > config.kafka.default_replication_factor:
+        raise InputError(
+            f"{where}: min.insync.replicas={min_isr}: must be at most "
+            f"default.replication.factor ({config.kafka.default_replication_factor})"
+        )
+
+
+def _check_last_operation(spec: RunSpec, config: EffectiveConfig, where: str) -> None:
+    """Check that the last operation is due before the run ends."""
+    if not spec.workload:
+        return
+    last = max(spec.workload, key=lambda operation: operation["at_us"])
+    end_us = phases(spec.mode, spec.duration_us, config, spec.shape).end_us
+    if last["at_us"] >= end_us:
+        raise InputError(
+            f"{where}: a {last['f']} is due at {seconds(last['at_us'])}, but the run ends "
+            f"at {seconds(end_us)}; give it an earlier `at`, or the run a longer duration"
+        )
+
+
+def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
+    """Return the spec with its operations and faults read: short forms and Kafka's spellings are converted.
+
+    Raises InputError, which names the operation or the fault, and the field.
+    """
+    workload, faults = spec.workload, spec.faults
+    if workload is not None:
+        workload = read_operations(workload, where, spec.shape.clients)
+    if isinstance(faults, list | tuple):
+        faults = [
+            stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}")
+            for index, fault in enumerate(faults)
+        ]
+    if faults is not None:
+        check_faults(faults, where)
+    return replace(spec, workload=workload, faults=faults)
+
+
+def check_duration(duration_us: int | None, where: str) -> None:
+    """Raise InputError if a fault phase of this length is too short."""
+    if duration_us is not None and duration_us < MIN_DURATION_US:
+        raise InputError(f"{where}: must be at least 1s; a cluster needs that long to start")
+
+
+def check_faults(faults: Any, where: str) -> list[Fault]:
+    """Read a schedule. Raises InputError, which names the fault and the field."""
+    if not isinstance(faults, list):
+        raise InputError(
+            f"{where}: a schedule must be a list of faults, as in [{{...}}, {{...}}], not {_json_word(faults)}"
+        )
+    try:
+        schedule = schedule_from_data(faults, where)
+    except FaultError as error:
+        raise InputError(str(error)) from None
+    for index, fault in enumerate(schedule):
+        if fault.setting is not None:
+            name, _, value = fault.setting.partition("=")
+            read_topic_properties([Property(name, value, f"{where}: fault {index}: setting")])
+    return schedule
+
+
+def _json_word(value: Any) -> str:
+    return {dict: "an object without a list `faults`", str: "a text", type(None): "null"}.get(type(value), "a number")
+
+
+def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
+    """Raise InputError if the schedule is impossible in the spec's cluster."""
+    faults, shape = check_faults(spec.faults, where), spec.shape
+    topology = Topology(
+        spec.mode,
+        () if spec.mode == "zk" else shape.controller_ids(),
+        shape.broker_ids(),
+        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (),
+        shape.client_ids(),
+        shape.rack_members(),
+        config.kafka.log_directories,
+    )
+    try:
+        check_schedule(faults, topology, where)
+        if hand_written:
+            partitions = {
+                **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
+                OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions,
+                TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions,
+            }
+            check_hand_written(faults, topology, partitions, spec.duration_us, where)
+    except FaultError as error:
+        raise InputError(str(error)) from None
+
+
