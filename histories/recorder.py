@@ -7,7 +7,7 @@ digest is computed from the canonical JSON lines, so it is the same in memory an
 import hashlib
 import json
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, Self
 
 from fencepost.histories.event import CLASSES, FAULT, OBSERVE, Event
 
@@ -33,6 +33,22 @@ def digest(events: Iterable[Event], write: Callable[[str], object] | None = None
         if write is not None:
             write(line)
     return hasher.hexdigest()
+
+
+class SkipReason(str):
+    """Why a fault was skipped, for a reason that names a node or a partition. A stored history keeps only the text.
+
+    general: the reason without those names. A campaign counts its skipped faults by that.
+    """
+
+    general: str
+
+    @classmethod
+    def of(cls, template: str, node: int | None = None, partition: str | None = None) -> Self:
+        """Fill in a template such as "{node} may have the last copy of {partition}"."""
+        reason = cls(template.format(node=f"node {node}", partition=partition))
+        reason.general = template.format(node="the node", partition="a partition")
+        return reason
 
 
 class Recorder:

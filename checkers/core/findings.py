@@ -10,6 +10,7 @@ from fencepost.checkers.core.claims import Checks, Claim, checks_by_rule
 from fencepost.checkers.core.decision import INVALID as INVALID
 from fencepost.checkers.core.decision import UNKNOWN as UNKNOWN
 from fencepost.checkers.core.decision import VALID as VALID
+from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.verdict_word import VerdictWord
 
 NOT_APPLICABLE = "not-applicable"
@@ -31,6 +32,7 @@ class Violation:
     records: the first records of an application that it concerns: `<batch>#<place>`, or the hash of an id or a key.
     flaw: the part of the message that names a known flaw of Kafka as the cause, if any.
     client_bug: the id of the known bug of a client library that explains it, if any.
+    details: what else the message names, as data.
     """
 
     rule: str
@@ -42,6 +44,7 @@ class Violation:
     records: tuple[str, ...] = ()
     flaw: str = ""
     client_bug: str | None = None
+    details: Details = NO_DETAILS
 
 
 @dataclass(frozen=True, slots=True)

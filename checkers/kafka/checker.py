@@ -11,6 +11,7 @@ from types import MappingProxyType, UnionType
 from typing import ClassVar
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims
+from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import KEPT_PER_RULE, Excuse, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import Consumer
@@ -141,12 +142,13 @@ class BaseChecker(Consumer):
         is_on_one_branch: bool = False,
         decisive: Event | None = None,
         against: Event | None = None,
+        details: Details = NO_DETAILS,
     ) -> None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or an expected loss.
 
         others: the indexes of earlier events that show it.
         node, key: what it is about; by default the event's.
-        records: as in `Violation`.
+        records, details: as in `Violation`.
         is_on_one_branch: as in `Finding`.
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
@@ -178,7 +180,9 @@ class BaseChecker(Consumer):
         place = event.time_us, node, key
         if decision.reason is None:
             flaw = cause.explanation if cause.is_flaw else ""
-            self.violations.append(Violation(rule.name, message, events, *place, tuple(records), flaw=flaw))
+            self.violations.append(
+                Violation(rule.name, message, events, *place, tuple(records), flaw=flaw, details=details)
+            )
         else:
             self.excused.append(Excuse(rule.name, decision.reason.name, message, events, *place))
 

@@ -16,6 +16,7 @@ from enum import Enum, auto
 from functools import partial
 from typing import ClassVar, NamedTuple
 
+from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -212,7 +213,10 @@ class DeadlineChecker(BaseChecker):
         node = None if clock.node == NO_NODE else clock.node
         shown = (clock.start.index,) if clock.start.node == clock.node else ()
         change = self.state.last_change(key, event.index) if key and clock.start.key != key else None
-        self.report(deadline.rule, message, event, shown, node, key or None, decisive=change or clock.start)
+        details = Details(since_us=clock.start.time_us)
+        self.report(
+            deadline.rule, message, event, shown, node, key or None, decisive=change or clock.start, details=details
+        )
 
 
 class RecoveryChecker(BaseChecker):
@@ -226,6 +230,7 @@ class RecoveryChecker(BaseChecker):
         node: int | None = None,
         key: str | None = None,
         cause: Cause = NO_CAUSE,
+        details: Details = NO_DETAILS,
     ) -> None:
         """Report what is still wrong at the end.
 
@@ -241,7 +246,7 @@ class RecoveryChecker(BaseChecker):
             f"{seconds(faults.heal.time_us)}"
         )
         change = None if key is None else self.state.last_change(key, faults.end.index)
-        self.report(rule, message, faults.end, others, node, key, cause=cause, decisive=change)
+        self.report(rule, message, faults.end, others, node, key, cause=cause, decisive=change, details=details)
 
 
 def has_known_timing(header: Header) -> bool:

@@ -4,11 +4,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.harness.analysis.skips import reason_class
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.plurals import count
+from fencepost.histories.recorder import SkipReason
 
 _TRANSACTIONS = {OK: "transactions_committed", FAIL: "transactions_aborted", INFO: "transactions_indeterminate"}
 
@@ -104,7 +104,8 @@ def coverage(events: Iterable[Event]) -> Coverage:
             elif isinstance(event, ev.Injected) and event.error is None:
                 _count(reached.faults, event.f)
             elif event.error is not None:
-                _count(reached.skips, f"{event.f}: {reason_class(event.error)}")
+                reason = event.error.general if isinstance(event.error, SkipReason) else event.error
+                _count(reached.skips, f"{event.f}: {reason}")
             continue
         if event.error is not None:
             _count(reached.errors, event.error)

@@ -1,6 +1,5 @@
 """The faults of a schedule that were not injected, with the reasons."""
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -50,12 +49,6 @@ def skip_line(skip: Mapping[str, Any]) -> str:
     """Format a skipped fault: "fault 1 kill at 3 s: node 1 is down already"."""
     when = "" if skip["time_us"] is None else f" at {duration(skip['time_us'])}"
     return f"fault {skip['fault']} {skip['kind']}{when}: {skip['why']}"
-
-
-def reason_class(why: str) -> str:
-    """Remove node ids and partition names from a reason: "node 1 is down already" -> "the node is down already"."""
-    why = re.sub(r"^node \d+", "the node", why)
-    return re.sub(r"(?<=of |ws )[\w.-]+-\d+\S*$", "a partition", why)
 
 
 def skip_counts(skips: Mapping[str, int]) -> list[str]:

@@ -8,11 +8,11 @@ and decides when the faults end and when the run is over. Afterwards each violat
 from the `Transcript`. A *case* is a short run of the sweep, with one error in one request.
 """
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
@@ -49,7 +49,6 @@ _RESTARTS = 1000
 #: A driver has nothing to drain.
 _GRACE_US = 10_000_000
 _FEEDS = {Role.CONSUMER: Feed(FED, 3), Role.PIPELINE: Feed(INPUT, 3)}
-_NUMBER = re.compile(r"\d[\d.,]*")
 _LOOK_S = 0.5
 #: A run that has lost so much time to a busy machine cannot be valid, and only adds to the load.
 _HOPELESS_LAG_US = 45_000_000
@@ -79,9 +78,9 @@ class ClientPlan(Plan):
             jobs = [for_case(job, closes=error.request == ON_CLOSE) for job in jobs]
         return [jobs[index] for index in run.only if index < len(jobs)] or jobs
 
-    def symptom(self, violation: Mapping[str, Any]) -> str:
-        """Several bugs can break one rule. They differ in the call or the error that the message names."""
-        return f"{violation['rule']} {_NUMBER.sub('', violation['message'])}"
+    def symptom(self, violation: Mapping[str, Any]) -> tuple[str, ...]:
+        """Several bugs can break one rule. They differ in the known bug that is named, or in the call or the error."""
+        return violation["rule"], violation.get("client_bug") or "", *Details.of(violation).symptom
 
     def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
         role = next((one.role for known, one in GUARANTEES.items() if known.name == rule), None)

@@ -447,6 +447,7 @@ def violations_of(results: "Sequence[Result]") -> list[dict[str, Any]]:
             "node": violation.node,
             "key": violation.key,
             "events": list(violation.events),
+            "details": violation.details.to_data(),
         }
         for checker, violation in earliest_first(results)
     ]

@@ -9,7 +9,14 @@ from typing import Any
 
 from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
-from fencepost.harness.simulation.spec import PLAIN, TRANSACTIONS, RunSpec, config_of, uses_transactions, with_required_quorum
+from fencepost.harness.simulation.spec import (
+    PLAIN,
+    TRANSACTIONS,
+    RunSpec,
+    config_of,
+    uses_transactions,
+    with_required_quorum,
+)
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.timing import phases
 

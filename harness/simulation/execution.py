@@ -15,9 +15,16 @@ from fencepost.harness.simulation.generation import complete as complete
 from fencepost.harness.simulation.generation import fault_timing_of as fault_timing_of
 from fencepost.harness.simulation.operations.reading import workload_in_header
 from fencepost.harness.simulation.recovered import has_recovered, have_converged
-from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, asked_in_header, config_of, uses_transactions, with_required_quorum
-from fencepost.harness.simulation.spec_validation import in_stored_form
+from fencepost.harness.simulation.spec import (
+    ON_ZOOKEEPER,
+    RunSpec,
+    asked_in_header,
+    config_of,
+    uses_transactions,
+    with_required_quorum,
+)
 from fencepost.harness.simulation.spec_checks import reports_rebalances
+from fencepost.harness.simulation.spec_validation import in_stored_form
 from fencepost.harness.simulation.timing import FINAL_ROUNDS, phases, physics, recovery_us
 from fencepost.harness.simulation.workload import (
     brought_forward,

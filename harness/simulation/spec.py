@@ -11,37 +11,15 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fencepost.harness.simulation.features import Feature, feature_of
-from fencepost.harness.simulation.json_fields import (
-    FieldReader,
-    is_a,
-    list_of_texts,
-    one_of,
-    texts,
-    whole,
-    whole_numbers,
-)
 from fencepost.harness.simulation.operations.kinds import TRANSACTIONAL
-from fencepost.harness.simulation.operations.reading import read_operations
-from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_assignments, check_groups, check_racks
-from fencepost.harness.simulation.timing import phases
-from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
+from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_groups
 from fencepost.harness.text.words import shape_words
-from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
-from fencepost.model.configuration.checked import (
-    read_old_consumer_properties,
-    read_server_properties,
-    read_topic_properties,
-)
-from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
-from fencepost.model.configuration.client import read_client_file
 from fencepost.model.configuration.effective import (
     AS_CONFIGURED,
-    PROFILES,
     SHORTENED,
     EffectiveConfig,
     effective_config,
@@ -50,24 +28,14 @@ from fencepost.model.configuration.known import (
     DYNAMIC_QUORUM,
     GROUP_PROTOCOLS,
     KAFKA_VERSION,
-    RELEASE_OF_MODE,
     TRANSACTION_VERSION,
 )
-from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.releases import Release, named_release, release_in
-from fencepost.model.configuration.resource_settings import check_topic, static_values
-from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
-from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
+from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC
-from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.generators.registry import SINGLE_SEED
 from fencepost.nemesis.generators.selection import ALL, use_of
-from fencepost.nemesis.schedule.lint import check_hand_written
-from fencepost.nemesis.schedule.reading import schedule_from_data
-from fencepost.nemesis.schedule.validation import Topology, check_schedule
 
 VERSION = 1
 MODES = ("kraft", "zk", "migration")
@@ -219,12 +187,6 @@ def varies_clients(seed: int) -> bool:
     return use_of(seed) != SINGLE_SEED
 
 
-
-
-
-
-
-
 def config_of(spec: RunSpec) -> EffectiveConfig:
     """Return the effective configuration of a run. Raises InputError if settings contradict each other."""
     if spec.mode != "zk" and spec.consumer_config:
@@ -285,14 +247,6 @@ def _loses_majority(spec: RunSpec) -> bool:
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers
 
 
-
-
-
-
-
-
-
-
 def asked_in_header(faults: Sequence[dict[str, Any]]) -> Header:
     """Return the header fields that describe the schedule."""
     return Header(
@@ -310,7 +264,3 @@ def asked_in_header(faults: Sequence[dict[str, Any]]) -> Header:
             if fault.get("asked") or (fault.get("beyond") and "draws" not in fault)
         ],
     )
-
-
-
-

@@ -1,45 +1,30 @@
 """Reads `spec.json`, which has all the input of a simulated run. It is the inverse of `RunSpec.to_data`."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import Any
-from fencepost.harness.simulation.features import Feature, feature_of
-from fencepost.harness.simulation.json_fields import FieldReader, is_a, list_of_texts, one_of, texts, whole, whole_numbers
-from fencepost.harness.simulation.operations.kinds import TRANSACTIONAL
-from fencepost.harness.simulation.operations.reading import read_operations
-from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_assignments, check_groups, check_racks
-from fencepost.harness.simulation.timing import phases
-from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
-from fencepost.harness.text.words import shape_words
-from fencepost.histories.durations import seconds
-from fencepost.histories.errors import InputError
-from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
-from fencepost.histories.header import Header
-from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
-from fencepost.model.configuration.checked import read_old_consumer_properties, read_server_properties, read_topic_properties
-from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
-from fencepost.model.configuration.client import read_client_file
-from fencepost.model.configuration.effective import AS_CONFIGURED, PROFILES, SHORTENED, EffectiveConfig, effective_config
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, KAFKA_VERSION, RELEASE_OF_MODE, TRANSACTION_VERSION
-from fencepost.model.configuration.properties_file import Property
-from fencepost.model.configuration.releases import Release, named_release, release_in
-from fencepost.model.configuration.resource_settings import check_topic, static_values
-from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
-from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
-from fencepost.model.kernel.randomness import Stream
-from fencepost.model.protocol.consumer_group import CLASSIC
-from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.generators.registry import SINGLE_SEED
-from fencepost.nemesis.generators.selection import ALL, use_of
-from fencepost.nemesis.schedule.lint import check_hand_written
-from fencepost.nemesis.schedule.reading import schedule_from_data
-from fencepost.nemesis.schedule.validation import Topology, check_schedule
-from fencepost.harness.simulation.spec import RunSpec, VERSION, MODES, ON_ZOOKEEPER, WORKLOADS, MIN_DURATION_US, config_of, uses_transactions
-from fencepost.harness.simulation.spec_checks import check_shape
+
+from fencepost.harness.simulation.json_fields import (
+    FieldReader,
+    is_a,
+    list_of_texts,
+    one_of,
+    texts,
+    whole,
+    whole_numbers,
+)
+from fencepost.harness.simulation.spec import (
+    MODES,
+    ON_ZOOKEEPER,
+    VERSION,
+    RunSpec,
+)
+from fencepost.harness.simulation.spec_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
+from fencepost.histories.errors import InputError
+from fencepost.model.configuration.effective import (
+    PROFILES,
+)
+from fencepost.model.configuration.shape import Shape
 
 
 def spec_from_data(data: Any, where: str) -> RunSpec:
@@ -97,9 +82,15 @@ def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
         else:
             combined = reader.take("combined", is_a(bool, "true or false"), combined)
         controller_ids = tuple(reader.take("controller_ids", whole_numbers, []))
-        shape = Shape(controllers=controllers, brokers=brokers, clients=clients, combined=combined, zookeepers=zookeepers, own_broker_ids=broker_ids, own_controller_ids=controller_ids)
+        shape = Shape(
+            controllers=controllers,
+            brokers=brokers,
+            clients=clients,
+            combined=combined,
+            zookeepers=zookeepers,
+            own_broker_ids=broker_ids,
+            own_controller_ids=controller_ids,
+        )
     racks: dict[str, Any] = {name: tuple(reader.take(name, is_a(list, "a list"), [])) for name in RACK_FIELDS}
     reader.finish()
     return replace(shape, **racks)
-
-

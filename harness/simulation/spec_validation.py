@@ -4,45 +4,41 @@ Each function raises InputError at the first mistake. `where` names the file or 
 and begins the message.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import Any
-from fencepost.harness.simulation.features import Feature, feature_of
-from fencepost.harness.simulation.json_fields import FieldReader, is_a, list_of_texts, one_of, texts, whole, whole_numbers
-from fencepost.harness.simulation.operations.kinds import TRANSACTIONAL
+
 from fencepost.harness.simulation.operations.reading import read_operations
-from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_assignments, check_groups, check_racks
+from fencepost.harness.simulation.spec import (
+    MIN_DURATION_US,
+    ON_ZOOKEEPER,
+    WORKLOADS,
+    RunSpec,
+    config_of,
+    uses_transactions,
+)
+from fencepost.harness.simulation.spec_checks import check_assignments, check_groups, check_racks, check_shape
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
-from fencepost.harness.text.words import shape_words
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
-from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
-from fencepost.histories.header import Header
-from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
-from fencepost.model.configuration.checked import read_old_consumer_properties, read_server_properties, read_topic_properties
+from fencepost.model.configuration.checked import (
+    read_old_consumer_properties,
+    read_server_properties,
+    read_topic_properties,
+)
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.client import read_client_file
-from fencepost.model.configuration.effective import AS_CONFIGURED, PROFILES, SHORTENED, EffectiveConfig, effective_config
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, KAFKA_VERSION, RELEASE_OF_MODE, TRANSACTION_VERSION
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.properties_file import Property
-from fencepost.model.configuration.releases import Release, named_release, release_in
 from fencepost.model.configuration.resource_settings import check_topic, static_values
-from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
-from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
-from fencepost.model.kernel.randomness import Stream
-from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.generators.registry import SINGLE_SEED
-from fencepost.nemesis.generators.selection import ALL, use_of
 from fencepost.nemesis.schedule.lint import check_hand_written
 from fencepost.nemesis.schedule.reading import schedule_from_data
 from fencepost.nemesis.schedule.validation import Topology, check_schedule
-from fencepost.harness.simulation.spec import RunSpec, VERSION, MODES, ON_ZOOKEEPER, WORKLOADS, MIN_DURATION_US, config_of, uses_transactions
-from fencepost.harness.simulation.spec_checks import check_shape
 
 
 def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_written: bool = False) -> None:
@@ -177,5 +173,3 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
             check_hand_written(faults, topology, partitions, spec.duration_us, where)
     except FaultError as error:
         raise InputError(str(error)) from None
-
-

@@ -7,6 +7,7 @@ committed. Data in flight at that moment can still be lost; the checkers recogni
 
 from collections.abc import Iterable
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.model.broker.directories import Directories
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.broker.lifecycle import CLEAN_SHUTDOWN
@@ -147,7 +148,7 @@ class DiskFaults:
         for broker in () if leader is None else leader.isr:
             if broker != node_id and broker in hosting and hosting[broker].log.intact_end(0, committed) == committed:
                 return None
-        return f"node {node_id} may have the last copy of {name}"
+        return SkipReason.of("{node} may have the last copy of {partition}", node_id, name)
 
 
 def _epoch(partition: Partition) -> int:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from fencepost.histories.header import Header
+from fencepost.histories.recorder import SkipReason
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
@@ -156,5 +157,5 @@ def last_metadata_on(cluster: SimulatedCluster, nodes: dict[int, KafkaNode], nod
         )
         or cluster.is_damaged_on_others(node_id, LOG_FILE, cluster.controllers)
     ):
-        return f"node {node_id} leads the quorum or may have the last copy of its metadata"
+        return SkipReason.of("{node} leads the quorum or may have the last copy of its metadata", node_id)
     return None

@@ -9,6 +9,7 @@ from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
@@ -66,7 +67,7 @@ class ReassignPartition(AdministrationKind):
             return {"f": "reassign", "key": partition, "replicas": list(injection.fault.replicas)}
         count = len(cluster.replicas_of(partition))
         if not count:
-            return f"no running broker knows {partition}"
+            return SkipReason.of("no running broker knows {partition}", partition=partition)
         replicas = injection.rng.shuffled(sorted(cluster.brokers))[:count]
         return {"f": "reassign", "key": partition, "replicas": replicas}
 
@@ -241,7 +242,11 @@ class MembershipKind(ProcessKind):
         return node in cluster.brokers
 
     def skip_reason(self, injection: Injection) -> str | None:
-        return None if injection.target in injection.cluster.brokers else f"node {injection.target} is no broker"
+        return (
+            None
+            if injection.target in injection.cluster.brokers
+            else SkipReason.of("{node} is no broker", injection.target)
+        )
 
     @staticmethod
     def unregister(injection: Injection) -> None:

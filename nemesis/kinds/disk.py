@@ -6,6 +6,7 @@ A fault that can destroy durable data is skipped unless other nodes hold all com
 
 from typing import Any
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Injection, kind
@@ -23,7 +24,11 @@ class DiskKind(ProcessKind):
     heal_rank = 1
 
     def skip_reason(self, injection: Injection) -> str | None:
-        return f"node {injection.target} is a client" if injection.target in injection.cluster.client_ids else None
+        return (
+            SkipReason.of("{node} is a client", injection.target)
+            if injection.target in injection.cluster.client_ids
+            else None
+        )
 
 
 @kind
@@ -172,11 +177,11 @@ class CorruptedRecord(DiskKind):
     def inject(self, injection: Injection) -> None:
         cluster, node, wanted = injection.cluster, injection.target, injection.fault.file
         if not cluster.is_running(node):
-            injection.skip(f"node {node} is down already")
+            injection.skip(SkipReason.of("{node} is down already", node))
             return
         logs = [log for log in cluster.logs_on(node) if wanted in (None, log.partition("/")[0])]
         if not logs:
-            injection.skip(f"node {node} has no record there")
+            injection.skip(SkipReason.of("{node} has no record there", node))
             return
         log = injection.rng.choice(logs)
         danger = injection.why_not_destroy(log)
@@ -209,7 +214,7 @@ class WipedDisk(StopKind):
 
     def skip_reason(self, injection: Injection) -> str | None:
         if injection.target in injection.cluster.client_ids:
-            return f"node {injection.target} is a client"
+            return SkipReason.of("{node} is a client", injection.target)
         return injection.why_not_destroy(None)
 
     def begin(self, injection: Injection) -> None:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
@@ -74,16 +75,16 @@ class LogDirectoryFailure(Kind):
         """Return the index of the directory to fail, or the reason why the fault is skipped."""
         cluster, node, fault = injection.cluster, injection.target, injection.fault
         if node not in cluster.brokers:
-            return f"node {node} is no broker"
+            return SkipReason.of("{node} is no broker", node)
         if not cluster.is_running(node):
-            return f"node {node} is down already"
+            return SkipReason.of("{node} is down already", node)
         fitting = [
             index
             for index, partitions in cluster.log_directories(node).items()
             if fault.directory in (None, index) and fault.partition in (None, *partitions)
         ]
         if not fitting:
-            return f"node {node} has no such log directory that works"
+            return SkipReason.of("{node} has no such log directory that works", node)
         danger = injection.why_not_destroy(None) if fault.wiped else None
         return danger or int(injection.rng.choice(fitting))
 

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
@@ -57,7 +58,7 @@ class ForgetBroker(Kind):
 
     def inject(self, injection: Injection) -> None:
         if injection.target not in injection.cluster.brokers:
-            injection.skip(f"node {injection.target} is no broker")
+            injection.skip(SkipReason.of("{node} is no broker", injection.target))
         elif injection.cluster.hold_migration(injection.target, True):
             injection.hold(_HELD, injection.target)
             injection.record([injection.target])
@@ -85,7 +86,11 @@ class RushBroker(ForgetBroker):
 
     def inject(self, injection: Injection) -> None:
         cluster, node = injection.cluster, injection.target
-        why = cluster.rush_migration(node, True) if node in cluster.brokers else f"node {node} is no broker"
+        why = (
+            cluster.rush_migration(node, True)
+            if node in cluster.brokers
+            else SkipReason.of("{node} is no broker", node)
+        )
         if why is None:
             injection.record([injection.target])
         else:

@@ -1,5 +1,6 @@
 """Process faults: pause, kill, power loss and controlled shutdown of a server or a client."""
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 #: Conditions of a node, for `Injection.hold`.
@@ -15,7 +16,7 @@ class ProcessKind(Kind):
     def inject(self, injection: Injection) -> None:
         node = injection.target
         if not injection.cluster.is_running(node):
-            injection.skip(f"node {node} is down already")
+            injection.skip(SkipReason.of("{node} is down already", node))
             return
         why = self.skip_reason(injection)
         if why is not None:

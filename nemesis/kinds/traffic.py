@@ -8,6 +8,7 @@ unread in a socket until after the second.
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.events import ANSWERED, SENT
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Trigger
@@ -164,7 +165,7 @@ class HoldMessage(Kind):
         sender, receiver, socket = injection.occurrence
         assert injection.fault.at_point is not None
         if sender != injection.target or receiver is None:
-            injection.skip(f"node {injection.target} did not send the message")
+            injection.skip(SkipReason.of("{node} did not send the message", injection.target))
         elif injection.cluster.hold_socket(socket):
             point = injection.fault.at_point.point
             message = point.removeprefix(SENT) if point.startswith(SENT) else "response"

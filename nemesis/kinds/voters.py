@@ -10,6 +10,7 @@ operator has removed the old voter and added the new one.
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
@@ -110,7 +111,7 @@ class RemoveController(VotersKind):
     def inject(self, injection: Injection) -> None:
         voters = injection.cluster.voters()
         if not voters or injection.target not in voters:
-            injection.skip(f"node {injection.target} is no voter" if voters else _STATIC)
+            injection.skip(SkipReason.of("{node} is no voter", injection.target) if voters else _STATIC)
             return
         injection.record([injection.target])
         request_change(injection, self.name, injection.target, voters[injection.target])
@@ -139,9 +140,9 @@ class MoveController(VotersKind):
     def inject(self, injection: Injection) -> None:
         cluster, voters = injection.cluster, injection.cluster.voters()
         if injection.target not in voters:
-            injection.skip(f"node {injection.target} is no voter" if voters else _STATIC)
+            injection.skip(SkipReason.of("{node} is no voter", injection.target) if voters else _STATIC)
         elif not cluster.is_running(injection.target):
-            injection.skip(f"node {injection.target} is down already")
+            injection.skip(SkipReason.of("{node} is down already", injection.target))
         elif not injection.fault.asked and not all(map(cluster.is_found, voters)):
             injection.skip("another voter has moved, and the others do not know it yet")
         else:

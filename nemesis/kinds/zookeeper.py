@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
@@ -28,7 +29,7 @@ class ExpireSession(ProcessKind):
     def skip_reason(self, injection: Injection) -> str | None:
         """End the session here, because only the attempt shows whether there is one."""
         ended = injection.cluster.expire_session(injection.target)
-        return None if ended else f"node {injection.target} has no session that somebody could end"
+        return None if ended else SkipReason.of("{node} has no session that somebody could end", injection.target)
 
 
 @kind
@@ -50,7 +51,7 @@ class SlowController(ProcessKind):
     def skip_reason(self, injection: Injection) -> str | None:
         """Slow the controller down here, because only the attempt shows whether there is one."""
         slowed = injection.cluster.slow_controller(injection.target, injection.fault.delay_us or 0)
-        return None if slowed else f"node {injection.target} has no controller with a queue"
+        return None if slowed else SkipReason.of("{node} has no controller with a queue", injection.target)
 
     def begin(self, injection: Injection) -> None:
         injection.hold(_SLOW_CONTROLLER, injection.target)

@@ -17,6 +17,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import blame
 from fencepost.checkers.kafka.application.progress import Progress
@@ -57,6 +58,11 @@ def stored_in(reader: ApplicationReader, topics: list[str]) -> Iterator[Stored]:
 
 def stored_topic(record: Stored) -> str:
     return topic_of(str(record.send.sent.key))
+
+
+def _about_input(record: Stored) -> Details:
+    partition = str(record.send.sent.key)
+    return Details(keys=(partition,), input=(partition, record.offset))
 
 
 def without_id_words(reader: ApplicationReader, records: Sequence[Stored]) -> Iterator[str]:
@@ -174,6 +180,7 @@ class Pipeline:
             self._end,
             first.send.events,
             records=[reference(one.send, one.place) for one in self._aborted[:NAMED_RECORDS]],
+            details=_about_input(first),
         )
 
     def _blame_for_aborted(self, record: Stored) -> Blame:
@@ -258,6 +265,7 @@ class Pipeline:
             self._end,
             (*(() if record is None else record.send.events), *others),
             records=[name if one is None else reference(one.send, one.place) for name, one in firsts],
+            details=NO_DETAILS if record is None else _about_input(record),
         )
 
     def _repeated(self) -> Iterator[Finding]:

@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise, takewhile
 from statistics import median
 
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.groups import Standing, standing_of, unfetched
@@ -167,6 +168,7 @@ class Progress:
             [assignment.index],
             group.name,
             stalled=[partition],
+            details=Details(keys=(partition,)),
         )
         self.stalls.append((CONSUMER_PROGRESS, damage))
 

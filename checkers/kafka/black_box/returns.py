@@ -12,6 +12,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.exits import log_words
@@ -35,12 +36,14 @@ class Absence(NamedTuple):
 
     words: what it lacks, after its name.
     shown_by: the last event that shows it.
+    since_us: since when, if that is known.
     """
 
     rule: Rule
     node: int
     words: str
     shown_by: Event
+    since_us: int | None = None
 
 
 class Returns(BaseChecker):
@@ -74,7 +77,14 @@ class Returns(BaseChecker):
                 continue
             stop = timeline.last(NOW, ev.NodeStopped, node=absence.node)
             log = "" if stop is None else log_words(stop)
-            self.report(absence.rule, f"{words}.{log}", absence.shown_by, (heal.index,), node=absence.node)
+            self.report(
+                absence.rule,
+                f"{words}.{log}",
+                absence.shown_by,
+                (heal.index,),
+                node=absence.node,
+                details=Details(since_us=absence.since_us),
+            )
         return super().finish()
 
 
@@ -94,7 +104,7 @@ def absences(events: EventIndex, heal: ev.Heal, polled: Sequence[int], patience_
 def _stopped(events: EventIndex) -> Iterator[Absence]:
     for stop in events.all(ev.NodeStopped):
         if events.following(stop, ev.NodeStarted) is None:
-            yield Absence(RETURNS, stop.node, f"had been down since {seconds(stop.time_us)}", stop)
+            yield Absence(RETURNS, stop.node, f"had been down since {seconds(stop.time_us)}", stop, stop.time_us)
 
 
 def _silent(events: EventIndex, heal: ev.Heal, brokers: Sequence[int], patience_us: int) -> Iterator[Absence]:
@@ -104,7 +114,9 @@ def _silent(events: EventIndex, heal: ev.Heal, brokers: Sequence[int], patience_
         if answer is None:
             yield Absence(RETURNS, broker, "had never answered", polls[-1] if polls else heal)
         elif answer.index < heal.index or polls[-1].time_us - answer.time_us > patience_us:
-            yield Absence(RETURNS, broker, f"had not answered since {seconds(answer.time_us)}", polls[-1])
+            yield Absence(
+                RETURNS, broker, f"had not answered since {seconds(answer.time_us)}", polls[-1], answer.time_us
+            )
 
 
 def _out_of_sync(events: EventIndex, heal: ev.Heal) -> Iterator[Absence]:

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fencepost.checkers.core.claims import ClaimId, ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.observations import NEVER
@@ -22,7 +23,7 @@ from fencepost.checkers.kafka.application.known_bugs import Suspect
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.client_library.consumer import compare_consumers
 from fencepost.checkers.kafka.client_library.facts import OUTPUT, PRODUCED, TOPICS, partitions_of
-from fencepost.checkers.kafka.client_library.giving_up import abort_of, compare_endurance
+from fencepost.checkers.kafka.client_library.giving_up import abort_of, compare_endurance, error_kind
 from fencepost.checkers.kafka.client_library.known_bugs import bug_of_stall, bug_of_write
 from fencepost.checkers.kafka.client_library.producer import compare_producer
 from fencepost.checkers.kafka.client_library.progress import Period, Standing, Wait, periods
@@ -161,13 +162,22 @@ class ClientLibrary(BaseChecker):
             self.compared(rule, comparison.compared[rule])
         for rule, damage in comparison.findings:
             if self._applies(rule):
-                same = (one for own, one in self._mistakes if own is rule and {*one.others} <= {*damage.others})
-                mistake = next(same, None)
-                hint = None if reports.wire.faults else "No fault was injected, so check the driver too"
-                message = ". ".join(filter(None, (damage.what, mistake and mistake.blame.statement, hint)))
-                self._report(rule, damage._replace(what=message), mistake and bug_of_write(reports, rule, mistake))
+                self._report_finding(rule, damage)
         if not any(one.crash for one in reports.of_role(role)):
             self._check_progress(role)
+
+    def _report_finding(self, rule: Rule, damage: Damage) -> None:
+        """Report what the driver's lines show, with the library's mistake if the same requests show one."""
+        mistakes = (one for own, one in self._mistakes if own is rule and set(one.others) <= set(damage.others))
+        mistake = next(mistakes, None)
+        bug = None
+        if mistake is not None:
+            details = Details(symptom=("wrong-request",))
+            damage = damage._replace(what=f"{damage.what}. {mistake.blame.statement}", details=details)
+            bug = bug_of_write(self._reports, rule, mistake)
+        if not self._reports.wire.faults:
+            damage = damage._replace(what=f"{damage.what}. No fault was injected, so check the driver too")
+        self._report(rule, damage, bug)
 
     def _leave_out_wrong_settings(self, role: Role, comparison: Comparison) -> None:
         """Replace the findings that the driver's settings explain by a gap."""
@@ -224,19 +234,33 @@ class ClientLibrary(BaseChecker):
         others = [one.index for one in (period.outage, error) if one is not None]
         # A call that hangs is often the cause, but has begun a little after the wait for its result.
         call = None if stall.instance else next((one for one in standing.waits if one.instance), None)
-        what += "" if call is None else f"; {call.what}"
-        damage = Damage(what + served + said, Party.LIBRARY.blamed(), stall.event, others, stall.key or standing.role)
+        symptom = [stall.action]
+        if call is not None:
+            what += f"; {call.what}"
+            symptom.append(call.action)
+        if error is not None:
+            symptom.append(error_kind(error.message))
+        damage = Damage(
+            what + served + said,
+            Party.LIBRARY.blamed(),
+            stall.event,
+            others,
+            stall.key or standing.role,
+            details=Details(symptom=tuple(symptom)),
+        )
         self._report(rule, damage, bug_of_stall(self._reports, standing, damage))
 
     def _report(self, rule: Rule, damage: Damage, bug: Suspect | None) -> None:
         """Report a violation, unless it comes from a known bug that the user has accepted."""
         if bug is None:
-            self.report(rule, damage.what, damage.event, damage.others, key=damage.key)
+            self.report(rule, damage.what, damage.event, damage.others, key=damage.key, details=damage.details)
         elif bug.name in self._reports.wire.facts.accepted:
             self.gap(bug.set_aside, GapKind.ACCEPTED)
         else:
             known = len(self.violations)
-            self.report(rule, f"{damage.what}. {bug.blame}", damage.event, damage.others, key=damage.key)
+            self.report(
+                rule, f"{damage.what}. {bug.blame}", damage.event, damage.others, key=damage.key, details=damage.details
+            )
             self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
 
 

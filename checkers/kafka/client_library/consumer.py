@@ -16,6 +16,7 @@ from bisect import bisect_left
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import FED, OUTPUT, PRODUCED, partitions_of
@@ -94,7 +95,7 @@ class _Partition:
             after = self._returned[min(offset for offset in self._returned if offset > missing)]
             commits = [one.event for each in self._partition.commits.values() for one in each if one.offset > missing]
             words = f"offset {after.offset} of {self.key}, but no consumer ever returned offset {missing}"
-            self._add(rules.SKIPPED, words, after, *commits[:1])
+            self._add(rules.SKIPPED, words, after, *commits[:1], symptom="never-returned")
 
     def _first_from(self, offset: int) -> int | None:
         place = bisect_left(self._offsets, offset)
@@ -106,7 +107,8 @@ class _Partition:
             self._returned.setdefault(record.offset, record)
             return True
         instead = "no committed record" if found is None else "another key or value"
-        self._add(rules.RETURNED, f"offset {record.offset} of {self.key}, where the log has {instead}", record)
+        words = f"offset {record.offset} of {self.key}, where the log has {instead}"
+        self._add(rules.RETURNED, words, record, symptom="uncommitted" if found is None else "changed")
         return False
 
     def _check_step(self, position: _Position, record: DriverRecord) -> None:
@@ -132,9 +134,9 @@ class _Partition:
         )
         rule = rules.REPEATED if is_back or record.offset < committed else rules.SKIPPED
         words = f"offset {record.offset} of {self.key} {before}. It {knowledge}"
-        self._add(rule, words, record, *filter(None, (last, told)))
+        self._add(rule, words, record, *filter(None, (last, told)), symptom="wrong-start" if last is None else "jump")
 
-    def _add(self, rule: Rule, words: str, record: DriverRecord, *others: Event) -> None:
+    def _add(self, rule: Rule, words: str, record: DriverRecord, *others: Event, symptom: str) -> None:
         fetches = [
             read.answer.index
             for read in self._partition.reads
@@ -145,7 +147,8 @@ class _Partition:
         ]
         what = f"At {seconds(record.time_us)} the consumer of instance {record.instance} returned {words}"
         events = [*(one.index for one in others), *fetches[-2:]]
-        self.damage.setdefault(rule, []).append(Damage(what, NO_BLAME, record, events, self.key))
+        damage = Damage(what, NO_BLAME, record, events, self.key, details=Details(symptom=(symptom,)))
+        self.damage.setdefault(rule, []).append(damage)
 
 
 def compare_consumers(reports: Reports) -> Comparison:

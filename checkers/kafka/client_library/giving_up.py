@@ -8,6 +8,9 @@ The second check applies only to a run whose single fault is one retriable error
 may neither fail a send nor report a fatal error.
 """
 
+import re
+
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import RETRIES, SURVIVES, Feature, Role
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
@@ -29,7 +32,13 @@ def abort_of(reports: Reports, instance: Instance) -> Damage | None:
     if name is None or not (methods or any(one.event.index < crash.index for one in reports.wire.faults.values())):
         return None
     where = f" in {methods[-1]}" if methods else ""
-    return Damage(f"At {seconds(crash.time_us)} the {instance.role} aborted with {name}{where}", NO_BLAME, crash)
+    what = f"At {seconds(crash.time_us)} the {instance.role} aborted with {name}{where}"
+    return Damage(what, NO_BLAME, crash, details=Details(symptom=(name, *methods[-1:])))
+
+
+def error_kind(library_message: str | None) -> str:
+    """Return a library's error without its ids, offsets and times. The driver reports only its text."""
+    return re.sub(r"\d[\d.,]*", "", library_message or "")
 
 
 def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
@@ -50,7 +59,9 @@ def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
         if reports.wire.facts.environment_gap:
             result.gaps.append(f"the {what}, but {reports.wire.facts.environment_gap}")
         else:
-            result.findings.append((RETRIES[role], Damage(f"The {what}", NO_BLAME, error, [fault.index])))
+            details = Details(symptom=(error.f, str(reports.facts.retriable_error), error_kind(error.message)))
+            damage = Damage(f"The {what}", NO_BLAME, error, [fault.index], details=details)
+            result.findings.append((RETRIES[role], damage))
 
 
 def _fatal_error(reports: Reports, instance: Instance, since: int) -> DriverError | DriverSendResult | None:

@@ -30,6 +30,9 @@ _USUAL_CALL_US = 2_000_000
 _ALIVE_SHARE = 0.5
 #: A driver that has no open call and has begun none for this long has stopped using its library.
 _IDLE_US = 10_000_000
+#: What a reader must do with records, and the words if it has not.
+_RETURN, _COMMIT = "return-records", "commit-records"
+_NOT_DONE = {_RETURN: "no consumer returned", _COMMIT: "the group did not commit"}
 
 
 class Period(NamedTuple):
@@ -46,12 +49,14 @@ class Period(NamedTuple):
 class Wait(NamedTuple):
     """Something that a role has not done.
 
+    action: the name of the call that has not returned, or of the kind of work that is left.
     event: the one that shows what is due.
     instance: None for all of the role.
     gap: why another role may be the cause.
     """
 
     since_us: int
+    action: str
     what: str
     event: Event
     instance: Instance | None = None
@@ -142,7 +147,8 @@ class Standing:
                 # A send may wait in a queue behind earlier ones.
                 earlier = (call.end for call in instance.calls if call.begin.index < begin.index and call.end)
                 since_us = max(start_us, begin.time_us, *(end.time_us for end in earlier if end.time_us <= end_us))
-                yield Wait(since_us, what, begin, instance, key)
+                action = begin.method if isinstance(begin, DriverCall) else "send-result"
+                yield Wait(since_us, action, what, begin, instance, key)
 
     def _writes(self) -> Iterator[Wait]:
         start_us, end_us, _ = self.period
@@ -157,7 +163,7 @@ class Standing:
         for index, key in enumerate(partitions_of(PRODUCED)):
             self.lacks_input |= index not in tried
             if index in tried and index not in written:
-                yield Wait(tried[index].time_us, f"no send to {key} succeeded", tried[index], key=key)
+                yield Wait(tried[index].time_us, "write-records", f"no send to {key} succeeded", tried[index], key=key)
 
     def _reads(self) -> Iterator[Wait]:
         fed = partitions_of(FED if self.role is Role.CONSUMER else INPUT)
@@ -167,19 +173,19 @@ class Standing:
                 continue
             steps = {}
             if self.role is Role.CONSUMER:
-                steps["no consumer returned"] = self._reports.advances[key]
+                steps[_RETURN] = self._reports.advances[key]
             # Only where records keep coming is a driver sure to commit again.
             if key in fed:
                 commits = self._reports.partition(key).commits.get(GROUPS[self.role], ())
-                steps["the group did not commit"] = [(one.offset, one.event.time_us) for one in commits]
-            yield from filter(None, (self._behind(goal, key, words, own) for words, own in steps.items()))
+                steps[_COMMIT] = [(one.offset, one.event.time_us) for one in commits]
+            yield from filter(None, (self._behind(goal, key, action, own) for action, own in steps.items()))
         if self.role is Role.CONSUMER:
             yield from filter(None, map(self._behind_transactions, partitions_of(OUTPUT)))
 
     def _behind_transactions(self, key: str) -> Wait | None:
         """Only here must a consumer pass markers and aborted records. A record is due once a fetch has brought it."""
         goal, steps = self._first_write(key), self._reports.advances[key]
-        if goal is None or (wait := self._behind(goal, key, "no consumer returned", steps)) is None:
+        if goal is None or (wait := self._behind(goal, key, _RETURN, steps)) is None:
             return None
         fetches_us = (read.answer.time_us for read in self._reports.partition(key).reads if goal.offset in read.offsets)
         if (fetched_us := next(fetches_us, None)) is None or fetched_us > self.period.end_us:
@@ -193,7 +199,7 @@ class Standing:
             (one for one in sends if one.promise and one.promise.time_us <= end_us and one.offset is not None), None
         )
 
-    def _behind(self, goal: Send, key: str, words: str, steps: Sequence[tuple[int, int]]) -> Wait | None:
+    def _behind(self, goal: Send, key: str, action: str, steps: Sequence[tuple[int, int]]) -> Wait | None:
         """Return what a role still waits for in a partition, or None if it has reached the goal.
 
         steps: the offset that was reached, and when.
@@ -206,4 +212,5 @@ class Standing:
                 reached, since_us = offset, max(since_us, time_us)
         if reached > goal.offset:
             return None
-        return Wait(since_us, f"{words} the records of {key} from offset {reached} on", goal.promise, key=key)
+        what = f"{_NOT_DONE[action]} the records of {key} from offset {reached} on"
+        return Wait(since_us, action, what, goal.promise, key=key)

@@ -6,6 +6,7 @@ reported may be committed or not; either way, each input must have one output.
 
 from collections.abc import Iterator
 
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.kafka.application import rules as application_rules
 from fencepost.checkers.kafka.application.pipelines import Pipeline
 from fencepost.checkers.kafka.application.progress import Progress
@@ -67,4 +68,5 @@ def _damage(reports: Reports, begin: DriverBegin, end: DriverEnd, wrong: list[Id
         end,
         [begin.index, *requests],
         OUTPUT,
+        details=Details(symptom=(verb,)),
     )

@@ -14,6 +14,7 @@ from types import MappingProxyType
 from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -64,6 +65,7 @@ class RowChecker(BaseChecker):
             f"differs from {source}: {'; '.join(differences)}.",
             event,
             is_on_one_branch=is_on_one_branch,
+            details=Details(row=tuple(names[0].split("/")) if names else ()),
         )
 
 

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -118,14 +119,18 @@ class StableOffsets(BaseChecker):
         else:
             if all(each.first_kept(log) >= end_offset for each in left):
                 return
+        producers = {producer_id for producer_id, *_ in reported} | {each.producer_id for each in expected}
         self._report(
             event,
             f"{what} {_listed(reported)}, but its log has "
             f"{_listed([(each.producer_id, each.offsets[0]) for each in expected])}",
+            details=Details(producers=tuple(sorted(producers))),
         )
 
-    def _report(self, event: Event, what: str) -> None:
-        self.report(LSO, f"At {seconds(event.time_us)} replica {event.node} of {event.key} {what}.", event)
+    def _report(self, event: Event, what: str, details: Details = NO_DETAILS) -> None:
+        self.report(
+            LSO, f"At {seconds(event.time_us)} replica {event.node} of {event.key} {what}.", event, details=details
+        )
 
 
 def _fits(transaction: Transaction, producer_id: int, first_offset: int, log: ReplicaLog) -> bool:

@@ -29,8 +29,10 @@ unreached target in its group is counted as `not-observed`. The others must stil
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -53,6 +55,13 @@ from fencepost.histories.partition_names import key_of, split_partition, topic_o
 _SLOW_US = 500_000
 #: How often a group is checked again that has converged, and in which nothing changes.
 _RECHECK_US = 250_000
+
+
+class _Problem(NamedTuple):
+    """How a group differs from a converged one: a clause, and the partitions that it names."""
+
+    words: str
+    partitions: tuple[str, ...] = ()
 
 
 @dataclass(slots=True)
@@ -269,14 +278,14 @@ class Convergence(ConsumerChecker):
 
     # --- what should be the case ----------------------------------------------------------------------------------
 
-    def _problem(self, name: str, group: _Group, now_us: int) -> str | None:
-        """Return a clause that says how the group differs from a converged one, or None."""
+    def _problem(self, name: str, group: _Group, now_us: int) -> _Problem | None:
+        """Return how the group differs from a converged one, or None."""
         self._left_out = None
         observed = [one for one in self.consumers_of(name) if one.node not in group.unobserved]
         consumers = [one for one in observed if self._is_present(one, group, now_us)]
         for consumer in consumers:
             if consumer.status != "joined":
-                return f"{consumer} has not joined"
+                return _Problem(f"{consumer} has not joined")
         topics = {topic: None for one in consumers if one.state for topic in one.state.topics}
         if any(now_us - self._topic_changed_us.get(topic, -self._bound_us) < self._bound_us for topic in topics):
             self._left_out = NOT_YET_DUE
@@ -284,18 +293,18 @@ class Convergence(ConsumerChecker):
         for partition in (partition for topic in topics for partition in self._partitions_of(topic)):
             owners = [str(consumer) for consumer in consumers if partition in consumer.owned]
             if len(owners) > 1:
-                return f"{' and '.join(owners)} own {partition}"
+                return _Problem(f"{' and '.join(owners)} own {partition}", (partition,))
             if not owners and group.unobserved:
                 self._left_out = NOT_OBSERVED
             elif not owners and not self._is_noticed(partition, group, consumers, now_us):
                 self._left_out = NOT_YET_DUE
             elif not owners and not self._is_half_deleted(name, partition):
-                return f"no consumer owns {partition}"
+                return _Problem(f"no consumer owns {partition}", (partition,))
         problem = self._target_problem(group.snapshot, consumers) if group.snapshot and consumers else None
         if group.unobserved and (problem or not consumers):
             self._left_out = NOT_OBSERVED
             return None
-        return problem
+        return None if problem is None else _Problem(problem)
 
     def _is_half_deleted(self, group: str, key: str) -> bool:
         """In ZooKeeper mode, brokers no longer list a topic whose deletion waits for a failed replica."""
@@ -341,19 +350,30 @@ class Convergence(ConsumerChecker):
                 return f"{consumer} owns {sorted(consumer.owned)}, and its target is {target}"
         return None if snapshot.state == "Stable" else f"the group is {snapshot.state}"
 
-    def _report(self, name: str, group: _Group, problem: str, is_quiet: bool, heal: Event, event: Event) -> None:
+    def _report(self, name: str, group: _Group, problem: _Problem, is_quiet: bool, heal: Event, event: Event) -> None:
         cause = self._cause(name)
         group.is_reported = cause.reason is None
         if not self.is_new(name, cause.reason):
             return
         quiet = f"Nothing has changed in the group since {seconds(group.changed.time_us)}"
         message = (
-            f"Group {name} has not converged at {seconds(event.time_us)}: {problem}. All faults had ended at "
+            f"Group {name} has not converged at {seconds(event.time_us)}: {problem.words}. All faults had ended at "
             f"{seconds(heal.time_us)}. {quiet if is_quiet else 'The group has kept changing since then'}"
         )
         last = [one.index for each in self.consumers_of(name) for one in (each.state, each.rebalanced) if one]
         change = self.state.last_change(name, event.index + 1)
-        self.report(CONVERGES, message, event, (group.changed.index, *last), key=name, cause=cause, decisive=change)
+        since_us = group.changed.time_us if is_quiet else None
+        details = Details(keys=problem.partitions, since_us=since_us)
+        self.report(
+            CONVERGES,
+            message,
+            event,
+            (group.changed.index, *last),
+            key=name,
+            cause=cause,
+            decisive=change,
+            details=details,
+        )
 
     def _cause(self, name: str) -> Cause:
         """A coordinator that has forgotten a change of a joined member does not send that member its state again."""

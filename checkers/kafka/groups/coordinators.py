@@ -20,6 +20,7 @@ from types import MappingProxyType
 from typing import Literal, NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -318,6 +319,7 @@ class ConsumerGroupStates(BaseChecker):
                     event,
                     (owner.event,),
                     cause=self._torn.cause(group),
+                    details=Details(keys=(partition,)),
                 )
             elif owner is not None and epoch < owner.first_epoch:
                 self.report(
@@ -327,6 +329,7 @@ class ConsumerGroupStates(BaseChecker):
                     event,
                     (owner.event,),
                     cause=self._torn.cause(group),
+                    details=Details(keys=(partition,)),
                 )
 
     @handles()

@@ -30,6 +30,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
@@ -248,6 +249,7 @@ class Delivery(ConsumerChecker):
                     event,
                     (invocation.index, *last),
                     key=key,
+                    details=Details(keys=(group,)),
                 )
                 continue
             partition.read.setdefault(name, {}).update(records)

@@ -16,6 +16,7 @@ only one is from a consumer group. A loss is tolerated only if it took a record 
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
@@ -156,7 +157,9 @@ class Ownership(ConsumerChecker):
         )
         since, member = min((self._origin_of(claim), claim.member) for claim in (gain, owner.rebalanced or gain))
         cause = loss_of_member(self.header, self.state, gain.key, since, member)
-        self.report(DOUBLE_OWNER, message, event, (gain.index, *others), cause=cause)
+        self.report(
+            DOUBLE_OWNER, message, event, (gain.index, *others), cause=cause, details=Details(keys=(partition,))
+        )
 
     def _origin_of(self, claim: ev.ConsumerRebalanced) -> Event:
         """Return the coordinator's decision that a consumer has acted on, which a busy one does much later."""

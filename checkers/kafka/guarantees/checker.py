@@ -126,6 +126,7 @@ class Guarantees(BaseChecker):
                 cause=damage.cause,
                 records=damage.records,
                 decisive=self._decisive(damage),
+                details=damage.details,
             )
 
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import NamedTuple
 
+from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.histories.event import Event
@@ -64,6 +65,7 @@ class Damage(NamedTuple):
     others: the indexes of earlier events that are involved.
     records: the first records of an application that it concerns, as `reference` names them.
     stalled: the partitions in which a stalled group has records left.
+    details: what else `what` names, as data.
     """
 
     what: str
@@ -75,6 +77,7 @@ class Damage(NamedTuple):
     cause: Cause = NO_CAUSE
     records: Sequence[str] = ()
     stalled: Sequence[str] = ()
+    details: Details = NO_DETAILS
 
 
 def reference(send: Send, place: int) -> str:

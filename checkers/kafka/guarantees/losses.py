@@ -15,6 +15,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described, references
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -187,6 +188,10 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
         node=node,
         cause=cause,
         records=records,
+        details=Details(
+            nodes=() if log.broker is None else (log.broker,),
+            times_us=tuple(one.time_us for one in (send.promise, leader) if one is not None),
+        ),
     )
 
 

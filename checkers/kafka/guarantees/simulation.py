@@ -172,6 +172,7 @@ class SimulationReader(OperationReader):
             NEVER if is_intact else start.event.index,
             is_whole=True,
             is_internal=True,
+            broker=start.node,
         )
 
     def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:

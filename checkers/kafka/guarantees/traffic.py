@@ -110,6 +110,7 @@ class Log:
     compacted_below: below this offset, compaction may have removed records.
     is_internal: it has the records that `Send.is_hidden` describes.
     next_offset: for an application, the offset after all records and markers.
+    broker: the one whose log it is, if it was not read by a client.
     expired_below: for an application, the leader's log start offset. `batches` also has those that were below it.
     """
 
@@ -124,6 +125,7 @@ class Log:
     is_internal: bool = False
     next_offset: int = 0
     expired_below: int = 0
+    broker: int | None = None
 
     @property
     def end_offset(self) -> int:

@@ -15,6 +15,7 @@ Examples of violations:
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -114,6 +115,7 @@ class BrokerAdmission(BaseChecker):
                 f"{noted[0]} had already moved its leaderships (event {noted[1]}).",
                 event,
                 (noted[1],),
+                details=Details(metadata_offsets=(noted[0],)),
             )
         elif event.state == "SHUTDOWN_NOW" and event.awaited_offset < noted[0]:
             self.report(
@@ -123,6 +125,7 @@ class BrokerAdmission(BaseChecker):
                 f"leaderships (event {noted[1]}).",
                 event,
                 (noted[1],),
+                details=Details(metadata_offsets=(noted[0],)),
             )
 
     @handles()

@@ -23,6 +23,7 @@ read (KIP-380).
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -130,6 +131,7 @@ class EpochFencing(BaseChecker):
                     f"request.{_changes(event)}",
                     event,
                     others,
+                    details=Details(nodes=() if event.from_ is None else (event.from_,)),
                 )
 
     def _check_unset(self, event: ev.RequestAccepted, own: int, others: tuple[int, ...]) -> None:
@@ -147,6 +149,7 @@ class EpochFencing(BaseChecker):
                 "controller must send the broker epoch, so that the broker can refuse such a request.",
                 event,
                 (*others, listed[1]),
+                details=Details(nodes=() if event.from_ is None else (event.from_,)),
             )
 
     @handles()
@@ -199,6 +202,7 @@ class EpochFencing(BaseChecker):
                     f"{current} (event {index}). The leader saw an earlier incarnation, whose log may be lost.",
                     event,
                     (index,),
+                    details=Details(nodes=(broker,)),
                 )
 
     @handles()

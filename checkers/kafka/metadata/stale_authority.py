@@ -21,6 +21,7 @@ from collections.abc import Sequence
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -75,6 +76,7 @@ class StaleAuthority(BaseChecker):
             f"{event.kind} {event.message_epoch}{about}, although it had seen {event.kind} {event.seen_epoch}",
             event,
             Seen(event.seen_epoch, event.seen_in).events,
+            details=Details(nodes=() if event.from_ is None else (event.from_,)),
         )
 
     def _is_admitted(self, obeyed: ev.StaleObeyed) -> bool:

@@ -21,6 +21,7 @@ from types import MappingProxyType
 from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
@@ -220,4 +221,5 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                     f"{versions[place + len(due)][1]} at offset {due[-1]}.",
                     event,
                     against=self._commit_of(due[-1]),
+                    details=Details(metadata_offsets=(written, due[-1])),
                 )

@@ -30,6 +30,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import handles
@@ -197,6 +198,7 @@ class CommittedOffsets(Generations):
                 (accepted.index,),
                 accepted.node,
                 key,
+                details=Details(keys=tuple(offsets or ())),
             )
 
     # --- fetches --------------------------------------------------------------------------------------------------
@@ -288,7 +290,14 @@ class CommittedOffsets(Generations):
             server = "server" if store == ZOOKEEPER else "coordinator"
             known = f"; they had {sorted({commit.offset for commit in possible})}" if possible else ""
             message = f"{fetched}. No commit that this {server} could know had that offset{known}"
-            self.report(READABLE, message, event, key=group, against=possible[0].accepted if possible else None)
+            self.report(
+                READABLE,
+                message,
+                event,
+                key=group,
+                against=possible[0].accepted if possible else None,
+                details=Details(keys=(partition,)),
+            )
             return
         later = [commit.offset for commit in possible if commit is not required]
         others = f" (or one of the later commits {sorted(later)})" if later else ""
@@ -306,6 +315,7 @@ class CommittedOffsets(Generations):
             event,
             (required.accepted.index, required.ok if required.ok is not None else required.accepted.index),
             key=group,
+            details=Details(keys=(partition,)),
         )
 
     def _is_required(self, commit: _Commit, event: Event) -> bool:

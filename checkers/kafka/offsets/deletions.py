@@ -21,6 +21,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -240,6 +241,7 @@ class OffsetDeletions(BaseChecker):
                     f"({deletion.event.f})",
                     event,
                     (commits[-1].index, deletion.event.index),
+                    details=Details(keys=(place[1],)),
                 )
                 return
 

@@ -14,6 +14,7 @@ retention and is deleted (KAFKA-4682).
 from collections import defaultdict
 from dataclasses import dataclass, field
 
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -120,6 +121,7 @@ class Generations(BaseChecker):
                         f"Generation {generation} of group {event.key} assigned {partition} to both {other} "
                         f"and {member} at {seconds(event.time_us)}",
                         event,
+                        details=Details(keys=(partition,)),
                     )
         group.assigned = {partition: (member, generation) for partition, member in owners.items()}
 
@@ -164,6 +166,7 @@ class Generations(BaseChecker):
                     f"{accepted} for {partition}, which is assigned to member {owner[0]} in that generation",
                     event,
                     against=self._last(event, ev.GroupAssignment),
+                    details=Details(keys=(partition,)),
                 )
 
     def _check_unused(self, event: ev.Tombstone) -> None:
@@ -178,6 +181,7 @@ class Generations(BaseChecker):
                 f"assigned to member {owner[0]}",
                 event,
                 against=self._last(event, ev.GroupAssignment),
+                details=Details(keys=(str(partition),)),
             )
         elif partition is None and group.members:
             self.report(

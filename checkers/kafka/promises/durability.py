@@ -13,6 +13,7 @@ from types import MappingProxyType
 from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
@@ -77,7 +78,8 @@ class Promises(BaseChecker):
         durable = event.durable
         self.compared(DURABLE)
         if durable != promised if what == "vote" else durable < promised:
-            self._report_not_durable(event, f"promised the {what} {promised}", durable)
+            details = Details(metadata_offsets=(promised,)) if what == "fetch offset" else NO_DETAILS
+            self._report_not_durable(event, f"promised the {what} {promised}", durable, details)
         if what == "current epoch":
             self._check_accepted(event, promised, "acknowledged the leader of epoch")
         elif what == "accepted epoch":
@@ -144,12 +146,13 @@ class Promises(BaseChecker):
                 break
         self._producer_ids[what].append(event)
 
-    def _report_not_durable(self, event: Event, did: str, durable: Any) -> None:
+    def _report_not_durable(self, event: Event, did: str, durable: Any, details: Details = NO_DETAILS) -> None:
         self.report(
             DURABLE,
             f"At {seconds(event.time_us)} node {event.node} {did}, but its disk had only {durable}. A power "
             "loss now would break the promise.",
             event,
+            details=details,
         )
 
     def _report_withdrawn(self, event: Event, did: str, promise_index: int) -> None:

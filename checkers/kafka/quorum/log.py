@@ -23,6 +23,7 @@ no majority; `metadata.consistency` checks what observers apply.
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
@@ -449,7 +450,7 @@ class RaftLogRules(BaseChecker):
                 f"The disks of {wiped} were wiped, and too few voters still had it",
                 tuple(loss.event for loss in losses),
             )
-        self.report(rule, message, event, others, node, cause=cause)
+        self.report(rule, message, event, others, node, cause=cause, details=Details(metadata_offsets=(batch.base,)))
 
 
 def _nodes(nodes: list[int]) -> str:

@@ -21,6 +21,7 @@ from collections import defaultdict
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
@@ -170,6 +171,7 @@ class RaftSnapshots(BaseChecker):
                 "starting. It must first catch up with its own registration.",
                 event,
                 (self._starting[node],),
+                details=Details(metadata_offsets=(end,)),
             )
 
     def _check_name(self, event: Event, node: int, end: int, epoch: int) -> None:
@@ -183,6 +185,7 @@ class RaftSnapshots(BaseChecker):
                 f"watermark was {known}. A snapshot must contain only committed records.",
                 event,
                 against=moved,
+                details=Details(metadata_offsets=(end,)),
             )
         batch = self._logs[node].ending_at_or_after(end)
         if batch is not None and batch.epoch != epoch:
@@ -213,6 +216,7 @@ class RaftSnapshots(BaseChecker):
                 "controller already has all committed records.",
                 event,
                 (claim.index,),
+                details=Details(metadata_offsets=(end,)),
             )
 
     # --- SnapshotEquivalence ----------------------------------------------------------------------------------------
@@ -229,6 +233,7 @@ class RaftSnapshots(BaseChecker):
                 f"{first[1].index}). Equal offsets must give equal images.",
                 event,
                 (first[1].index,),
+                details=Details(metadata_offsets=(end,)),
             )
 
     @handles()
@@ -259,4 +264,5 @@ class RaftSnapshots(BaseChecker):
                     f"offset {nearest} (event {index}). A snapshot and the log up to its offset must be the same.",
                     event,
                     (index,),
+                    details=Details(metadata_offsets=(end,)),
                 )

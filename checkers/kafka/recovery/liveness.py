@@ -27,6 +27,7 @@ from bisect import bisect_right
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.core.rule import WITH_QUORUM, ZK
@@ -237,7 +238,11 @@ class Liveness(RecoveryChecker):
         ]
         leads = f"{'no voter' if leader is None else f'node {leader}'} leads the metadata quorum in epoch {epoch}"
         if others:
-            self.report_unrecovered(LEADER_ELECTED, f"{leads}, and these voters do not follow: {', '.join(others)}")
+            self.report_unrecovered(
+                LEADER_ELECTED,
+                f"{leads}, and these voters do not follow: {', '.join(others)}",
+                details=Details(nodes=() if leader is None else (leader,)),
+            )
         elif leader not in voters:
             what = f"{leads}, but is not among the voters {voters}. It was removed, and should have resigned"
             self.report_unrecovered(LEADER_ELECTED, what, node=leader)
@@ -260,10 +265,12 @@ class Liveness(RecoveryChecker):
                 known = bisect_right(self._images, offset, key=lambda image: image.end_offset)
                 if offset < required:
                     what = f"{who} has the metadata only up to offset {offset}. Another node had {required} long before"
-                    self.report_unrecovered(METADATA, what, node=node)
+                    self.report_unrecovered(METADATA, what, node=node, details=Details(metadata_offsets=(offset,)))
                 elif known and (image := self._images[known - 1]).digest != digest:
                     what = f"{who} has the image {digest} at offset {offset}, but the records give {image.digest}"
-                    self.report_unrecovered(METADATA, what, image.index, node=node)
+                    self.report_unrecovered(
+                        METADATA, what, image.index, node=node, details=Details(metadata_offsets=(offset,))
+                    )
 
     # --- brokers and partitions -------------------------------------------------------------------------------------
 

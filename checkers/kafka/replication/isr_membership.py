@@ -25,6 +25,7 @@ leaves its ISRs some time after its registration is gone, and the broker epochs 
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -203,6 +204,7 @@ class IsrMembership(BaseChecker):
                     (leader.event,),
                     leader.node,
                     partition.key,
+                    details=Details(nodes=(node,)),
                 )
 
     # --- the controller's committed ISR ---------------------------------------------------------------------------

@@ -31,6 +31,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -308,6 +309,7 @@ class Replication(BaseChecker):
             leader.node,
             partition.key,
             cause=cause,
+            details=Details(nodes=(member,)),
         )
 
     def _is_replaced(self, partition: PartitionLedger, leader: LeaderView) -> bool:

@@ -17,6 +17,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -105,6 +106,7 @@ class ExactlyOnce(TransactionChecker):
                     key=partition,
                     cause=self._cause(position, *writers, shown_by=both_read),
                     decisive=writers[1].completion,
+                    details=Details(keys=(group,)),
                 )
         self.compared(EXACTLY_ONCE, len(outputs))
         self._check_aborted_inputs(group, outputs)
@@ -156,6 +158,7 @@ class ExactlyOnce(TransactionChecker):
                 output.writer.events,
                 key=partition,
                 cause=cause,
+                details=Details(keys=(group,)),
             )
         inputs: FinalReadCommitted | None = self.state.transactions.final_reads.get(partition)
         if inputs is None:
@@ -182,6 +185,7 @@ class ExactlyOnce(TransactionChecker):
                 [index for each in passing for index in each.events],
                 key=partition,
                 cause=cause,
+                details=Details(keys=(group,)),
             )
 
     def _check_aborted_inputs(self, group: str, outputs: dict[tuple[str, int], list[_Output]]) -> None:
@@ -200,6 +204,7 @@ class ExactlyOnce(TransactionChecker):
                     (*writer.events, *output.writer.events),
                     key=partition,
                     cause=Cause(causes.READ_UNCOMMITTED),
+                    details=Details(keys=(group,)),
                 )
                 return
 

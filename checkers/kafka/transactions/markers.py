@@ -25,6 +25,7 @@ transaction.
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed, polls_of
 from fencepost.checkers.core.routing import handles
@@ -357,6 +358,7 @@ class Markers(TransactionChecker):
             (*transaction.events, *events),
             key=transaction.id,
             cause=self.cause_of(transaction),
+            details=Details(keys=tuple(sorted(transaction.partitions)), times_us=(transaction.invocation.time_us,)),
         )
 
     def _lacking(self, transaction: Transaction, records: list[Appended], offsets: list[Appended]) -> str:

@@ -15,6 +15,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -127,7 +128,9 @@ class TransactionalOffsets(TransactionChecker):
         words = f"At {seconds(event.time_us)} group {event.key} fetched {got} for {partition}"
         matching = [each for each in commits if each.offset == offset]
         if matching and offset != NONE_COMMITTED and not any(each.may_be_visible for each in matching):
-            self._report(f"{words}, but only a transaction that is open or aborted had sent it", matching[-1], event)
+            self._report(
+                f"{words}, but only a transaction that is open or aborted had sent it", matching[-1], event, partition
+            )
             return
         if not invocation.require_stable:
             return
@@ -144,6 +147,7 @@ class TransactionalOffsets(TransactionChecker):
                     "transaction. The coordinator must answer UNSTABLE_OFFSET_COMMIT",
                     commit,
                     event,
+                    partition,
                 )
                 return
             if (
@@ -156,16 +160,22 @@ class TransactionalOffsets(TransactionChecker):
                     f"{commit.offset} later in the log",
                     commit,
                     event,
+                    partition,
                 )
                 return
 
-    def _report(self, words: str, commit: _Commit, event: Event) -> None:
+    def _report(self, words: str, commit: _Commit, event: Event, partition: str) -> None:
         record = commit.record
         assert record is not None
         owner = self.state.transaction_logs.ids.get(record.producer_id, "")
         cause = self.cause_in([record.partition.key], [owner], record.event)
         self.report(
-            STABLE, words, event, (commit.event.index, *(each.event.index for each in record.ended_by)), cause=cause
+            STABLE,
+            words,
+            event,
+            (commit.event.index, *(each.event.index for each in record.ended_by)),
+            cause=cause,
+            details=Details(keys=(partition,)),
         )
 
 

@@ -16,6 +16,7 @@ from collections.abc import Container
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
 from fencepost.checkers.core.routing import handles
@@ -113,7 +114,16 @@ class AfterFaults(TransactionChecker):
             missing = first_expected([survivors.unavailable(*places), *map(survivors.stuck_transaction, ids)])
         return missing if cause.reason is None and missing.reason else cause
 
-    def report_stuck(self, rule: Rule, message: str, event: Event, others: list[int], key: str, cause: Cause) -> None:
+    def report_stuck(
+        self,
+        rule: Rule,
+        message: str,
+        event: Event,
+        others: list[int],
+        key: str,
+        cause: Cause,
+        details: Details = NO_DETAILS,
+    ) -> None:
         """Report a lack of progress, unless a problem of the real run or a replica that it did not show may be why."""
         failed = sorted(self.state.faults.failed.intersection(self.header.brokers))
         is_unseen = self.is_real and Survivors(self.header, self.state).seen_home(key) == TRANSACTIONS_TOPIC
@@ -123,7 +133,7 @@ class AfterFaults(TransactionChecker):
             self.gap(f"{message}. The history does not show whether its coordinator needs the failed brokers {failed}")
         else:
             change = None if event.key == key else self.state.last_change(key, event.index)
-            self.report(rule, message, event, others, key=key, cause=cause, decisive=change)
+            self.report(rule, message, event, others, key=key, cause=cause, decisive=change, details=details)
 
 
 class TransactionProgress(AfterFaults):
@@ -208,7 +218,13 @@ class TransactionProgress(AfterFaults):
         )
         message += why if is_too_many else ""
         self.report_stuck(
-            ENDS, message, last, [failures[-1][0].index], key, self.why_stuck([key], partitions, failures[0][0])
+            ENDS,
+            message,
+            last,
+            [failures[-1][0].index],
+            key,
+            self.why_stuck([key], partitions, failures[0][0]),
+            details=Details(times_us=(failures[0][0].time_us,)),
         )
 
     def _check_hanging(self, partition: str, final: FinalReadCommitted, heal: Event) -> None:

@@ -17,6 +17,7 @@ from itertools import pairwise
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
@@ -234,7 +235,9 @@ class TransactionTimeouts(AfterFaults):
             f"{seconds(until.time_us)}, although {what}, and the faults had ended at {seconds(heal.time_us)}"
         )
         cause = self.why_stuck([key], involved, state.event, until)
-        self.report_stuck(rule, message, until, [state.event.index], key, cause)
+        self.report_stuck(
+            rule, message, until, [state.event.index], key, cause, details=Details(times_us=(state.event.time_us,))
+        )
 
     def _check_known(self, record: Appended) -> None:
         self.compared(HANGING)

@@ -2,7 +2,7 @@
 
 `Causes` is the entry point.
 
-- `steps`: at most six steps that lead to a violation (`subject`, `candidates`, `steps`).
+- `steps`: at most six steps that lead to a violation (`subject`, `ranking`, `steps`).
 - `parting`: where a failing run and its nearest passing run part (`contrast`).
 - `chain`: exactly which simulation step triggered an event, and which step triggered that one (`chain`).
 
@@ -12,14 +12,15 @@ passing runs. Nothing here knows which bug is on.
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.harness.analysis.causes.candidates import Candidates, notable
 from fencepost.harness.analysis.causes.chain import Cause, StepChain
 from fencepost.harness.analysis.causes.contrast import PassingRun, unmatched
 from fencepost.harness.analysis.causes.exchanges import Exchanges
+from fencepost.harness.analysis.causes.ranking import rank
 from fencepost.harness.analysis.causes.steps import Step, Wording, choose
-from fencepost.harness.analysis.causes.subject import Subject
+from fencepost.harness.analysis.causes.subject import Closeness, Subject
 from fencepost.harness.analysis.causes.trace import Message, Trace
 from fencepost.harness.analysis.facts.remarks import MALFORMED
 from fencepost.harness.analysis.past import Past
@@ -31,6 +32,14 @@ __all__ = ["Cause", "Causes", "Step"]
 
 #: The number of events that are shown of each run after they part.
 _PARTING_EVENTS = 2
+
+
+class _Difference(NamedTuple):
+    """The events about a violation's subject in which a passing run differs from the failing one."""
+
+    run: PassingRun
+    only_failing: list[Event]
+    only_passing: list[Event]
 
 
 class Causes:
@@ -48,8 +57,8 @@ class Causes:
         return Past(self._header, self._events)
 
     @cached_property
-    def _traced(self) -> tuple[Trace, Exchanges] | None:
-        return None if self._trace is None else (self._trace, Exchanges(self.past, self._trace))
+    def _exchanges(self) -> Exchanges | None:
+        return None if self._trace is None else Exchanges(self.past, self._trace)
 
     def subject(self, violation: Mapping[str, Any]) -> Subject:
         """Return what a violation is about.
@@ -70,10 +79,10 @@ class Causes:
         """
         try:
             subject = self.subject(violation)
-            ranked = Candidates(self.past, subject, self._traced, passing, needed or {}).ranked()
+            ranked = rank(Candidates(self.past, subject, self._exchanges), passing, needed or {})
             # The experiments list the faults too, so these take fewer of the steps.
             chosen = choose(ranked, max_faults=2 if needed else 3)
-            return Wording(self.past, subject, self._traced and self._traced[1]).steps(chosen)
+            return Wording(self.past, subject, self._exchanges).steps(chosen)
         except MALFORMED:
             return []  # the violation must still be reported
 
@@ -85,22 +94,26 @@ class Causes:
         """
         subject = self.subject(violation)
         own = notable(subject, self._events)
-        others = [(run, notable(subject, run.events)) for run in passing]
-        sides = [(run, unmatched(own, other), unmatched(other, own)) for run, other in others]
-        sides = [side for side in sides if any(event.index < subject.end for event in side[1]) or side[2]]
-        if not sides:
+        differences = []
+        for run in passing:
+            other = notable(subject, run.events)
+            difference = _Difference(run, unmatched(own, other), unmatched(other, own))
+            if difference.only_passing or any(event.index < subject.end for event in difference.only_failing):
+                differences.append(difference)
+        if not differences:
             return None
 
-        def rank(side: tuple[PassingRun, list[Event], list[Event]]) -> tuple[bool, bool, int]:
-            """Runs that part only after the violation do not explain it."""
-            differing = side[1] + side[2]
-            return all(event.time_us > subject.last_us for event in differing), not side[2], len(differing)
+        def distance(difference: _Difference) -> tuple[bool, bool, int]:
+            differing = difference.only_failing + difference.only_passing
+            is_after_violation = all(event.time_us > subject.last_us for event in differing)
+            return is_after_violation, not difference.only_passing, len(differing)
 
-        run, here, there = min(sides, key=rank)
+        run, here, there = min(differences, key=distance)
         here = [event for event in here if event.index < subject.end]
 
         def lines(past: Past, events: Sequence[Event]) -> list[str]:
-            closest = [*events[:1], *sorted(events[1:], key=lambda one: subject.closeness(one) < 1)][:_PARTING_EVENTS]
+            later = sorted(events[1:], key=lambda event: subject.closeness(event) < Closeness.SUBJECT)
+            closest = [*events[:1], *later][:_PARTING_EVENTS]
             wording = Wording(past, subject, None)
             return [f"{wording.sentence(event)} at {seconds(event.time_us)}" for event in sorted(closest)]
 

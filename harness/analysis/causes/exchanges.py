@@ -11,7 +11,6 @@ A *remark* is a sentence about a message, with a weight: CONTEXT helps to unders
 CONTRARY means that a node acted against the state of the cluster. `past` gives that state at any event.
 """
 
-import re
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from functools import cached_property
@@ -31,8 +30,8 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 
 #: The number of a node's latest requests that are searched for the one that it is handling.
 _MAX_QUEUED = 50
-#: Any broker may stand for election and register itself.
-_OWN_ZNODES = re.compile("Create /(controller$|brokers/ids/)")
+#: Of a series that is not steady, this many of the last requests may matter.
+_MAX_OF_SERIES = 30
 
 
 class Exchanges:
@@ -43,14 +42,27 @@ class Exchanges:
 
     def __init__(self, past: Past, trace: Trace) -> None:
         self._past = past
-        self._trace = trace
+        self.trace = trace
         self._consensus = ConsensusMessages(past, trace)
-        ensemble = past.header.zookeepers
+        #: By the id of the request.
         self._responses: dict[int, Message] = {}
-        #: ZooKeeper's requests and replies travel in a stream, and are paired by their xid.
-        pending: dict[tuple[int, int, int], Message] = {}
         self._requests: list[Message] = []
-        for message in trace.messages:
+        self._pair_messages()
+        #: The requests that each node has read, in order. Fetches are left out.
+        self._queued: dict[int | None, list[Message]] = {}
+        for request in sorted(self._requests, key=lambda request: request.read_step):
+            if "Fetch" not in type(request.content).__name__:
+                self._queued.setdefault(request.destination, []).append(request)
+        self.series: list[list[Message]] = []
+        #: The last request of each sender and kind.
+        self._last: set[Message] = set()
+        self._form_series()
+
+    def _pair_messages(self) -> None:
+        ensemble = self._past.header.zookeepers
+        # ZooKeeper's requests and replies travel in a stream, and are paired by their xid.
+        pending: dict[tuple[int, int, int], Message] = {}
+        for message in self.trace.messages:
             xid = getattr(message.content, "xid", None)
             if xid is not None and message.source in ensemble:
                 message.answers = pending.pop((message.destination, message.source, xid), None)
@@ -60,19 +72,19 @@ class Exchanges:
                 self._responses[id(message.answers)] = message
             elif message.source not in ensemble and message.read_us is not None:
                 self._requests.append(message)
-        self._queued: dict[int | None, list[Message]] = {}
-        for request in sorted(self._requests, key=lambda request: request.read_step):
-            if "Fetch" not in type(request.content).__name__:
-                self._queued.setdefault(request.destination, []).append(request)
-        self.series: list[list[Message]] = []
-        latest: dict[tuple[Any, ...], tuple[tuple[Any, ...], list[Message]]] = {}
+
+    def _form_series(self) -> None:
+        """Group the requests. One without a response joins the current series of its kind."""
+        current: dict[object, list[Message]] = {}
+        outcomes: dict[object, object] = {}
         for request in self._requests:
             kind, outcome = self._signature(request)
-            if kind not in latest or (latest[kind][0] != outcome and self.response(request) is not None):
-                latest[kind] = outcome, []
-                self.series.append(latest[kind][1])
-            latest[kind][1].append(request)
-        self._last = {series[-1] for _, series in latest.values()}
+            if kind not in current or (outcomes[kind] != outcome and self.response(request) is not None):
+                outcomes[kind] = outcome
+                current[kind] = []
+                self.series.append(current[kind])
+            current[kind].append(request)
+        self._last = {series[-1] for series in current.values()}
 
     def response(self, request: Message) -> Message | None:
         """Return the response that was sent to a request."""
@@ -84,7 +96,7 @@ class Exchanges:
         Work in a queue is triggered by the work before it. If several requests were waiting, the right one is
         recognised by its name: AlterPartition for `alter-partition`.
         """
-        trace = self._trace
+        trace = self.trace
         if event.index >= trace.event_count:
             return None
         step = trace.step_of(event.index)
@@ -114,7 +126,7 @@ class Exchanges:
 
     def acted_on(self, event: Event | None) -> Message | None:
         """Return the message of Raft or Zab that made a member of the quorum or the ensemble record this event."""
-        if isinstance(event, Action) and event.index < self._trace.event_count:
+        if isinstance(event, Action) and event.index < self.trace.event_count:
             return self._consensus.behind(event)
         return None
 
@@ -125,7 +137,7 @@ class Exchanges:
         flags: list[Any] = [fact for _, fact in parts if isinstance(fact, bool)]
         operation = getattr(request.content, "operation", None)
         is_named = operation is None or isinstance(operation, str)
-        paths = [operation] if is_named else [fact for name, fact in messages.leaves(operation) if not name]
+        paths: Sequence[object] = [operation] if is_named else messages.znode_operations(operation)
         about = [getattr(request.content, name, None) for name in ("topic_id", "transactional_id", "group")]
         flags += [getattr(request.content, "member_epoch", None)]
         return (request.source, type(request.content), *about, *paths), (error_of(response), *flags)
@@ -135,7 +147,7 @@ class Exchanges:
         for series in self.series:
             is_rare = not is_steady(series[0])
             for place, request in enumerate(series):
-                if place == 0 or is_late(request) or (is_rare and len(series) - place <= 30):
+                if place == 0 or is_late(request) or (is_rare and len(series) - place <= _MAX_OF_SERIES):
                     yield request, series
 
     def _alike(self, request: Message) -> Iterator[Message]:
@@ -161,7 +173,7 @@ class Exchanges:
             or messages.name_of(response.answers or response) == "FindCoordinator"
         ):
             return
-        sent = self._trace.events_of(response.sent_step).stop
+        sent = self.trace.events_of(response.sent_step).stop
         stored = [one for one in partitions if one.startswith(topic)]
         start = past.last(sent, ev.LeaderStart, key=stored[0]) if len(stored) == 1 else None
         if start is not None and start.node != response.source:
@@ -178,7 +190,7 @@ class Exchanges:
         if request is None or request.read_us is None:
             return
         yield from self.coordinator_remarks(response, partitions)
-        sent = self._trace.events_of(response.sent_step).stop
+        sent = self.trace.events_of(response.sent_step).stop
         appends = past.earlier(sent, ev.LogAppend, node=response.source)
         meanwhile = takewhile(lambda one: one.index >= request.read_event, appends)
         append = next((one for one in meanwhile if one.key in partitions and one.marker), None)
@@ -199,9 +211,9 @@ class Exchanges:
         """Remark on a sender that claims what it has lost: partitions, or the right to act as the controller."""
         if messages.claims_partitions(message):
             yield Remark(CONTRARY, "it joined as a new member, but still claimed the partitions of the old one")
-        is_own = any(not name and _OWN_ZNODES.match(fact) for name, fact in messages.leaves(message.content))
+        is_own = any(map(_is_open_to_any_broker, messages.znode_operations(message.content)))
         if is_control(message) or (is_for_zookeeper(message) and not is_steady(message) and not is_own):
-            yield from deposed(self._past, message.source, self._trace.events_of(message.sent_step).start)
+            yield from deposed(self._past, message.source, self.trace.events_of(message.sent_step).start)
 
     def remarks(self, message: Message) -> Iterator[Remark]:
         """Remark on a message that was read late, or that came from a deposed controller."""
@@ -220,7 +232,7 @@ class Exchanges:
         if is_control(message):
             yield from self._control_remarks(message)
         if error_of(message) and message.source in past.quorum:
-            sent = self._trace.events_of(message.sent_step).start
+            sent = self.trace.events_of(message.sent_step).start
             if error_of(message) not in ("NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER") and not is_steady(message):
                 yield from deposed(past, message.source, sent)
 
@@ -318,3 +330,9 @@ class Exchanges:
         """Return whether a new controller sends every broker the state that it found. Most brokers have it already."""
         claim = self._past.last(request.read_event, ev.ControllerClaimed, ev.MigrationClaimed, node=request.source)
         return is_control(request) and claim is not None and request.sent_us - claim.time_us < messages.LATE_US
+
+
+def _is_open_to_any_broker(operation: messages.ZnodeOperation) -> bool:
+    """Whether a write needs no controller: any broker may stand for election, and register itself."""
+    is_own_znode = operation.path == "/controller" or operation.path.startswith("/brokers/ids/")
+    return operation.name == "Create" and is_own_znode

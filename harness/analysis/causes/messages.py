@@ -9,7 +9,7 @@ A `Message` has the model's object as its `content`. For a response, `answers` i
 
 import re
 from collections.abc import Collection, Iterator
-from dataclasses import is_dataclass
+from dataclasses import dataclass, is_dataclass
 from typing import Any
 
 from fencepost.harness.analysis.causes.trace import Message
@@ -33,6 +33,19 @@ _UNSHOWN = re.compile(
 )
 _MAX_FIELDS = 8
 _BULK = ("batches", "records", "keys", "entries", "value", "stat", "live_leaders", "protocols", "protocol_type")
+#: Only this many items of a list are looked at.
+_MAX_ITEMS = 20
+
+
+@dataclass(frozen=True, slots=True)
+class ZnodeOperation:
+    """One operation of a request to ZooKeeper, such as "Create" of "/controller"."""
+
+    name: str
+    path: str
+
+    def __str__(self) -> str:
+        return f"{self.name} {self.path}"
 
 
 def parts_of(content: Any) -> list[tuple[str, Any]]:
@@ -42,26 +55,41 @@ def parts_of(content: Any) -> list[tuple[str, Any]]:
 
 
 def leaves(content: Any, topics: Collection[str] | None = None, name: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield the fields of a message, also the nested ones. With `topics`, leave out the parts about other topics."""
-    if topics is not None and getattr(content, "topic", None) not in (None, *topics):
+    """Yield the names and values of a message's fields, also the nested ones. A `ZnodeOperation` has no name.
+
+    topics: if given, the parts about other topics are left out.
+    name: that of the field whose value `content` is.
+    """
+    if _is_of_other_topic(content, topics):
         return
     if hasattr(content, "path") and not hasattr(content, "error"):
-        yield "", f"{type(content).__name__.removesuffix('Op')} {content.path}"
-        yield from ((field, fact) for field, fact in parts_of(content) if field == "version" and fact >= 0)
+        yield "", ZnodeOperation(type(content).__name__.removesuffix("Op"), content.path)
+        if getattr(content, "version", -1) >= 0:
+            yield "version", content.version
     elif fields := parts_of(content):
-        defaults = getattr(content, "_field_defaults", None) or {
-            field: one.default for field, one in getattr(content, "__dataclass_fields__", {}).items()
-        }
-        for field, fact in fields:
-            is_unset = fact is False and defaults.get(field) is False and not field.startswith(("is_", "should_"))
-            if not is_unset and field not in _BULK:
-                yield from leaves(fact, topics, field)
+        for field, value in fields:
+            if field not in _BULK and not (value is False and _is_optional_flag(content, field)):
+                yield from leaves(value, topics, field)
     elif isinstance(content, tuple | list) and content and _is_nested(content[0]):
-        if topics is None or getattr(content[0], "topic", None) in (None, *topics) or parts_of(content[-1]):
-            for item in content[:20]:
+        # A pair such as (partition, offset) is left out as a whole.
+        if not _is_of_other_topic(content[0], topics) or parts_of(content[-1]):
+            for item in content[:_MAX_ITEMS]:
                 yield from leaves(item, topics, name)
     elif content is not None and name:
         yield name, content
+
+
+def _is_of_other_topic(content: Any, topics: Collection[str] | None) -> bool:
+    return topics is not None and getattr(content, "topic", None) not in (None, *topics)
+
+
+def _is_optional_flag(content: Any, field: str) -> bool:
+    """Whether a field is a flag that says nothing while it is off."""
+    if field.startswith(("is_", "should_")):
+        return False
+    if is_dataclass(content):
+        return content.__dataclass_fields__[field].default is False
+    return getattr(content, "_field_defaults", {}).get(field) is False
 
 
 def _is_nested(item: Any) -> bool:
@@ -93,30 +121,56 @@ def details_of(message: Message, topics: Collection[str]) -> str:
             kind = f"{message.content.kind}, " if isinstance(message.content, zab.SyncBegin) else ""
             return f" ({kind}zxid {zxid:#x} of epoch {epoch_of(zxid)})"
     shown: dict[str, str] = {}
-    facts = list(leaves(message.content, topics or None))
-    for name, fact in [leaf for leaf in facts if leaf[0] == "arguments"] or facts:
-        is_unset = fact is False and name.startswith(("want_", "is_migr", "is_trans"))
-        is_default = is_unset or fact in ((), "", -1, {}, (-1,), ("",))
-        if is_default or _UNSHOWN.search(name) or (name == "broker_epoch" and is_control(message)):
-            continue
-        text = ("yes" if fact else "no") if isinstance(fact, bool) else brief(fact)
-        if name == "new_isr":
-            text = str([member[0] if isinstance(member, tuple) else member for member in fact])
-        label = name.replace("_", " ") + (":" if isinstance(fact, bool) else "")
-        if name in ("", "version", "arguments"):
-            shown[f"{name}{len(shown)}"] = text.strip("[]") if name != "version" else f"if version {text}"
-        elif shown.setdefault(name, f"{label} {text}") != f"{label} {text}" and name == "controller_epoch":
-            shown["nested"] = f"the partition's {label} {text}"
+    for name, value in _informative_fields(message, topics):
+        text = _field_words(name, value)
+        if name in ("", "version", "arguments"):  # these may occur several times
+            shown[f"{name}{len(shown)}"] = text
+        elif name not in shown:
+            shown[name] = text
+        elif name == "controller_epoch" and shown[name] != text:
+            shown["nested"] = f"the partition's {text}"
     if getattr(message.content, "partitions", None) == ():
         shown["partitions"] = "no partitions"
     texts = ", ".join(list(shown.values())[:_MAX_FIELDS]).replace(", if version", " if version")
     return f" ({texts})" if texts else ""
 
 
+def _informative_fields(message: Message, topics: Collection[str]) -> Iterator[tuple[str, Any]]:
+    """Yield the fields that are set and worth showing. Of an administrator's request, those are its arguments."""
+    fields = list(leaves(message.content, topics or None))
+    arguments = [(name, value) for name, value in fields if name == "arguments"]
+    for name, value in arguments or fields:
+        is_off = value is False and name.startswith(("want_", "is_migr", "is_trans"))
+        is_empty = value in ((), "", -1, {}, (-1,), ("",))
+        is_unshown = _UNSHOWN.search(name) or (name == "broker_epoch" and is_control(message))
+        if not (is_off or is_empty or is_unshown):
+            yield name, value
+
+
+def _field_words(name: str, value: Any) -> str:
+    label = name.replace("_", " ")
+    if isinstance(value, ZnodeOperation):
+        return brief(str(value))
+    if name == "arguments":
+        return brief(value).strip("[]")
+    if name == "version":
+        return f"if version {brief(value)}"
+    if name == "new_isr":  # a member may come with its broker epoch
+        return f"{label} {[member[0] if isinstance(member, tuple) else member for member in value]}"
+    if isinstance(value, bool):
+        return f"{label}: {'yes' if value else 'no'}"
+    return f"{label} {brief(value)}"
+
+
 def creates_topic(message: Message) -> bool:
     """Return whether a message is a request to create a topic, also a forwarded one."""
     content = getattr(message.content, "request", message.content)
     return getattr(content, "operation", None) == "create-topic"
+
+
+def is_forwarded(message: Message) -> bool:
+    """Return whether a message wraps a client's request that a broker passes on to the controller."""
+    return hasattr(message.content, "request")
 
 
 def is_for_zookeeper(message: Message) -> bool:
@@ -143,12 +197,18 @@ def error_of(message: Message | None) -> str | None:
     """Return the first error in a response."""
     if message is None or message.answers is None:
         return None
-    error = getattr(message.content, "error", None)
-    error = error or next((fact for name, fact in leaves(message.content) if name == "error"), None)
-    error = error or next((one[-1] for one in getattr(message.content, "partition_errors", ())), None)
-    parts = (*getattr(message.content, "results", ()), getattr(message.content, "refused", None))
-    error = error or next((one for part in parts if isinstance(part, dict) for one in part.values() if one), None)
-    return None if error == "NONODE" and is_steady(message) else error
+    error = next(filter(None, _error_fields(message.content)), None)
+    return None if error == "NONODE" and is_steady(message) else error  # a read of a missing znode is no failure
+
+
+def _error_fields(response: Any) -> Iterator[str | None]:
+    """Yield the values of the places where a response can have an error, from the whole to its parts."""
+    yield getattr(response, "error", None)
+    yield next((value for name, value in leaves(response) if name == "error"), None)
+    yield next((error for *_, error in getattr(response, "partition_errors", ())), None)
+    for part in (*getattr(response, "results", ()), getattr(response, "refused", None)):
+        if isinstance(part, dict):
+            yield from part.values()
 
 
 def mentions(message: Message, keys: Collection[str]) -> bool:
@@ -172,10 +232,14 @@ def is_steady(message: Message) -> bool:
     return bool(_STEADY.search(type(content).__name__))
 
 
+def znode_operations(content: Any) -> list[ZnodeOperation]:
+    """Return the operations in the content of a request to ZooKeeper."""
+    return [value for _, value in leaves(content) if isinstance(value, ZnodeOperation)]
+
+
 def written_paths(request: Message) -> set[str]:
     """Return the znodes that a request to ZooKeeper creates or sets."""
-    operations = (fact.partition(" ") for name, fact in leaves(request.content) if not name)
-    return {path for operation, _, path in operations if operation in ("Create", "SetData")}
+    return {one.path for one in znode_operations(request.content) if one.name in ("Create", "SetData")}
 
 
 def is_late(message: Message) -> bool:

@@ -18,12 +18,13 @@ from fencepost.harness.analysis.causes.messages import (
     details_of,
     error_of,
     is_consensus,
+    is_forwarded,
     is_late,
     is_steady,
     name_of,
     words_of,
 )
-from fencepost.harness.analysis.causes.subject import Subject
+from fencepost.harness.analysis.causes.subject import Closeness, Subject
 from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.past import (
     CONTRARY,
@@ -47,6 +48,16 @@ _BURST_US, _INSTANT_US = 5_000, 100
 _MAX_CLAUSES, _MAX_REMARKS = 2, 3
 #: A candidate with a lower score is no step, and is not added to one.
 _MIN_SCORE = 2.0
+#: Only this many of the best candidates are considered, and all faults.
+_CONSIDERED = 200
+#: A candidate with more than this share of the best score is important by itself.
+_IMPORTANT_SHARE = 0.7
+#: The factors by which a chosen step lowers the score of a candidate that would repeat it.
+_SAME_MESSAGE, _SAME_ON_OTHER_NODE, _SAME_ON_SAME_NODE, _SAME_REMARK, _FURTHER_RETRY = 0.85, 0.75, 0.6, 0.6, 0.3
+#: A clause may be this much less close to the subject than the closest of its step.
+_CLOSENESS_MARGIN = 0.15
+#: If something is overdue, a silence that is longer than this is worth a remark.
+_SILENCE_US = 1_000_000
 
 
 class Step(NamedTuple):
@@ -114,38 +125,48 @@ def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
     if _is_fault(other) or _is_fault(best) or other.node != best.node:
         return False
     apart_us = abs(other.time_us - best.time_us)
-    return apart_us <= _INSTANT_US or (share <= 0.7 and apart_us <= _BURST_US)
+    return apart_us <= _INSTANT_US or (share <= _IMPORTANT_SHARE and apart_us <= _BURST_US)
 
 
 def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]]:
-    """Group the best candidates into steps, in time order. A repetition counts less; one step is a fault."""
+    """Group the best candidates into steps, in time order. If a fault scores well enough, one step is a fault."""
+    considered = [*ranked[:_CONSIDERED], *filter(_is_fault, ranked[_CONSIDERED:])]
+    scores = {candidate: candidate.score for candidate in considered if candidate.score >= _MIN_SCORE}
     steps: list[list[Candidate]] = []
-    left = {
-        id(one): one for place, one in enumerate(ranked) if one.score >= _MIN_SCORE and (place < 200 or _is_fault(one))
-    }
-    scores = {name: one.score for name, one in left.items()}
-    while left and len(steps) < MAX_STEPS:
-        faults = [name for name, one in left.items() if _is_fault(one)]
-        needs_fault = faults and len(steps) == MAX_STEPS - 1 and not any(_is_fault(step[0]) for step in steps)
-        best = left.pop(max(faults if needs_fault else left, key=scores.__getitem__))
-        if scores[id(best)] < _MIN_SCORE:
+    while scores and len(steps) < MAX_STEPS:
+        faults_left = list(filter(_is_fault, scores))
+        fault_steps = [step for step in steps if _is_fault(step[0])]
+        needs_fault = faults_left and not fault_steps and len(steps) == MAX_STEPS - 1
+        best = max(faults_left if needs_fault else scores, key=scores.__getitem__)
+        best_score = scores.pop(best)
+        if best_score < _MIN_SCORE:
             break
-        if _is_fault(best) and sum(_is_fault(step[0]) for step in steps) >= max_faults:
+        if _is_fault(best) and len(fault_steps) >= max_faults:
             continue
-        step, is_retry = [best], _has_retry(best.remarks)
-        for other in list(left.values()):
-            if _belongs(other, best, scores[id(other)] / scores[id(best)]):
-                step.append(left.pop(id(other)))
-            elif other.message is best.message is not None:
-                scores[id(other)] *= 0.85
-            elif _kind(other) == _kind(best) and not _is_fault(other):
-                scores[id(other)] *= 0.3 if is_retry else 0.6 if other.node == best.node else 0.75
-            elif is_retry and other.event is not None and other.event.error == best.error is not None:
-                scores[id(other)] *= 0.3
-            elif {one.words for one in best.remarks if one.weight} & {one.words for one in other.remarks}:
-                scores[id(other)] *= 0.6
+        step = [best]
+        for other in list(scores):
+            if _belongs(other, best, scores[other] / best_score):
+                step.append(other)
+                del scores[other]
+            else:
+                scores[other] *= _novelty(other, best)
         steps.append(step)
     return sorted(steps, key=lambda step: (step[0].time_us, step[0].position))
+
+
+def _novelty(other: Candidate, chosen: Candidate) -> float:
+    """Return 1 if a candidate says something else than a chosen one, and less the more it repeats that."""
+    is_retry = _has_retry(chosen.remarks)
+    if chosen.message is not None and other.message is chosen.message:
+        return _SAME_MESSAGE
+    if _kind(other) == _kind(chosen) and not _is_fault(other):
+        if is_retry:
+            return _FURTHER_RETRY
+        return _SAME_ON_SAME_NODE if other.node == chosen.node else _SAME_ON_OTHER_NODE
+    if is_retry and chosen.error is not None and other.event is not None and other.event.error == chosen.error:
+        return _FURTHER_RETRY
+    said = {remark.words for remark in chosen.remarks if remark.weight}
+    return _SAME_REMARK if any(remark.words in said for remark in other.remarks) else 1
 
 
 def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
@@ -162,17 +183,22 @@ def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
 def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
     """Return the candidates of a step that get a clause, in order: the best, and others that are close to it."""
     top = candidates[0].score
-    closest = max(one.closeness for one in candidates if one.score >= top / 2) - 0.15
-    best, *others = [one for one in sorted(candidates, key=lambda one: -one.score) if not _is_implied(one, candidates)]
+    min_closeness = max(one.closeness for one in candidates if one.score >= top / 2) - _CLOSENESS_MARGIN
+    best_first = sorted(candidates, key=lambda one: -one.score)
+    best, *others = [one for one in best_first if not _is_implied(one, candidates)]
     shown = {_kind(best): best}
-    for one in others:
-        adds_remark = any(remark.weight >= UNUSUAL and remark not in best.remarks for remark in one.remarks)
-        is_unusual, is_change = one.closeness >= 0.7 and adds_remark, one.event is not None and weight_of(one.event) > 0
-        is_strong = one.score >= top / 4 if is_unusual else one.score >= top / 2 and is_change
-        is_near = is_unusual or abs(one.time_us - best.time_us) <= _BURST_US / 4
-        is_related = is_near and (one.closeness >= closest or one.message is best.message)
-        if is_strong and is_related and len(shown) < _MAX_CLAUSES + (1 if is_unusual else 0):
-            shown.setdefault(_kind(one), one)
+    for other in others:
+        if other.closeness < min_closeness and other.message is not best.message:
+            continue
+        adds_remark = any(remark.weight >= UNUSUAL and remark not in best.remarks for remark in other.remarks)
+        if adds_remark and other.closeness >= Closeness.INVOLVED:
+            deserves_clause = other.score >= top / 4 and len(shown) <= _MAX_CLAUSES
+        else:
+            is_change = other.event is not None and weight_of(other.event) > 0
+            is_near = abs(other.time_us - best.time_us) <= _BURST_US / 4
+            deserves_clause = is_change and is_near and other.score >= top / 2 and len(shown) < _MAX_CLAUSES
+        if deserves_clause:
+            shown.setdefault(_kind(other), other)
     return sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
 
 
@@ -200,12 +226,12 @@ class Wording:
     def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
         """Return the steps. If something is overdue, the last one says for how long nothing followed."""
         sent = [step[0].message for step in chosen if step[0].is_sent]
-        told = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
-        steps, subject = [step for step, _ in told], self._subject
-        if subject.is_overdue and subject.keys and steps and not any(_has_retry(remarks) for _, remarks in told):
+        written = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
+        steps, subject = [step for step, _ in written], self._subject
+        if subject.is_overdue and subject.keys and steps and not any(_has_retry(remarks) for _, remarks in written):
             before = (one for one in notable(subject, self._past.events) if one.index < subject.end)
             last_us = max([steps[-1].time_us, *(one.time_us for one in before if subject.closeness(one) == 1)])
-            if (quiet_us := subject.time_us - last_us) > 1_000_000:
+            if (quiet_us := subject.time_us - last_us) > _SILENCE_US:
                 quiet = f"nothing but routine traffic concerned {subject.keys[0]} for {rounded_duration(quiet_us)}"
                 steps[-1].remarks.append(f"from {seconds(last_us)} on, {quiet}")
         return steps
@@ -235,7 +261,9 @@ class Wording:
         def jumps_over_a_step(one: Candidate) -> bool:
             return any(min(one.time_us, best.time_us) < other < max(one.time_us, best.time_us) for other in times_us)
 
-        clauses = _clauses([one for one in candidates if one.score > 0.7 * best.score or not jumps_over_a_step(one)])
+        clauses = _clauses(
+            [one for one in candidates if one.score > _IMPORTANT_SHARE * best.score or not jumps_over_a_step(one)]
+        )
         first, *others = dict.fromkeys(map(self._clause, clauses))
         who = re.match(r"\D*\d+ |", first)[0]  # type: ignore[index]  # the pattern always matches
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
@@ -285,7 +313,7 @@ class Wording:
             return True
         if is_steady(handled):
             return is_contrary and name_of(handled) not in ("RaftFetch", "Produce", "BeginQuorumEpoch")
-        return not hasattr(handled.content, "request")  # a forwarded request says what the write says
+        return not is_forwarded(handled)  # a forwarded request says what the write says
 
     def _clause(self, candidate: Candidate) -> str:
         if candidate.event is not None:

@@ -1,8 +1,7 @@
 """Finds what a violation is about, and how closely an event concerns that, to choose the steps of its explanation.
 
-The *subject* is the violation's partitions, groups, transactional ids and nodes. They come from its fields and from the
-events that show it. An explanation should also show what the violation's message mentions, so the times, offsets, nodes
-and names in that text count too. They only rank events; no verdict depends on them.
+The *subject* is the violation's nodes and *keys*: its partitions, groups and transactional ids. They come from its
+fields, from its `Details`, and from the events that show it. They only rank events; no verdict depends on them.
 
 Example: a record of orders-0 is lost. An election in orders-0 has the closeness 1, a fault on a broker with one of its
 replicas 0.8, and a write to another topic 0.
@@ -12,6 +11,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from fencepost.checkers.core.details import Details
 from fencepost.harness.analysis.past import (
     Past,
     broker_of,
@@ -23,7 +23,7 @@ from fencepost.harness.analysis.past import (
     stored_in,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import is_partition, key_of, topic_of
 from fencepost.histories.vocabulary import SECTIONS
@@ -31,26 +31,58 @@ from fencepost.histories.vocabulary import SECTIONS
 _SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
 #: The names of rules that set a deadline. Their violations have the time at which the checker noticed.
 _DEADLINE = re.compile("Eventually|BoundedTime|Availability|Stray|Hanging")
-_NODE = re.compile(r"(?i)\b(?:node|broker|replica|controller|voter|leader|server)s? (\d+)\b")
-_TIME = re.compile(r"(\d+\.\d{3,6}) s\b")
-_SINCE = re.compile(r"(?i)(?:been|had|moved|has) [^.]*?since (\d+\.\d+) s\b")
-_OFFSET = re.compile(r"(?i)\boffset (\d+)")
-_INPUT = re.compile(r"pipeline .*? at offset (\d+) of ([\w.-]+-\d+)")
-_ERROR = re.compile(r"\b[A-Z]+(?:_[A-Z]+)+\b")
-_ROW = re.compile("`([^`]+/[^`]+)`")
-_PRODUCER = re.compile(r"\bproducer (\d+)")
-_GROUP = re.compile(r"(?i)\bgroup ([\w-]+)")
 #: The partitions of this many of a transactional id's last states belong to the subject.
 _LAST_STATES = 8
-_PARTITION = re.compile(r"[\w.-]+-\d+")
 _COORDINATED = (ev.InitTransactions, ev.Txn, ev.GroupGeneration, ev.ConsumerState)
 _CONTROL = ev.ControllerClaimed | ev.MigrationClaimed | ev.MigrationStep | ev.BrokerList
+#: Without keys, an observation is this much closer if it is of the subject's nodes, and if of the same protocol.
+_OWN_NODE, _SAME_SECTION = 0.3, 0.2
+
+
+class Closeness:
+    """The degrees to which an event or a message concerns a subject."""
+
+    SUBJECT = 1.0
+    #: Its znodes, and the ZooKeeper sessions of its brokers.
+    IN_ZOOKEEPER = 0.9
+    #: A fault or a request that reaches its nodes.
+    NODE = 0.8
+    #: Its brokers, the controller, and the keys that are only involved.
+    INVOLVED = 0.7
+    REPLICA_TRAFFIC = 0.6
+    RELATED = 0.5
+    FAULT_ELSEWHERE = 0.4
+    REMOTE = 0.3
+    #: A request about another topic or group.
+    OTHER_KEY = 0.2
+    #: The inner workings of Raft and ZooKeeper.
+    INTERNAL = 0.1
+    UNRELATED = 0.0
+
+
+def _as_printed(time_us: int) -> int:
+    """Round a time to milliseconds. The reader looks for the steps that show the same time as the message."""
+    return round(round(time_us / 1_000_000, 3) * 1_000_000)
 
 
 def _has_replicas(past: Past, key: str) -> bool:
     """Return whether a key names a partition. A transactional id such as "app-0" only looks like one."""
     is_observed = past.all(ev.LeaderStart, ev.LeaderSeen, ev.LogTruncate, key=key)
     return is_partition(key) and (bool(is_observed) or key in past.metadata.now.changed)
+
+
+def _coordinator_partitions(past: Past, keys: Sequence[str]) -> list[str]:
+    """Return the partitions of internal topics that store the groups and transactional ids among these keys."""
+    partitions = []
+    for key in dict.fromkeys(keys):
+        if _has_replicas(past, key):
+            continue
+        for event in past.events:
+            partition = stored_in(event) if event.key == key else None
+            if partition is not None and partition.startswith("__"):
+                partitions.append(partition)
+                break
+    return partitions
 
 
 def _only_allocates_producer_ids(event: Event) -> bool:
@@ -69,7 +101,8 @@ class Subject:
     onset_us: since when it has been wrong.
     keys: its partitions, groups and transactional ids.
     producers: the ids' producers.
-    times_us, offsets, errors: those in its message.
+    further: those of the keys that are only involved, and are not what went wrong.
+    times_us, offsets, errors: the moments, metadata offsets and error codes that matter.
     input: the partition and offset of a pipeline's input record.
     """
 
@@ -79,25 +112,30 @@ class Subject:
         self.last_us = self.time_us - (1 if self.is_overdue else 0)
         self.end = next((one.index + 1 for one in reversed(past.events) if one.time_us <= self.last_us), 0)
         self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
-        message = str(violation.get("message", ""))
-        self.times_us = [round(float(time) * 1_000_000) for time in _TIME.findall(message)]
-        since = _SINCE.search(message) if self.is_overdue else None
-        self.onset_us = self.time_us if since is None else round(float(since[1]) * 1_000_000)
-        self.offsets = [int(offset) for offset in _OFFSET.findall(message)]
-        record = _INPUT.search(message) if past.header.application is not None else None
-        self.input = (record[2], int(record[1])) if record else None
-        self.errors = set(_ERROR.findall(message))
-        self.producers: set[int] = set()
-        #: The keys that are involved, but are not the subject itself.
-        self.further: set[str | None] = set()
-        self.keys = self._keys(past, violation.get("key"), message)
+        details = Details.of(violation)
+        self.onset_us = self.time_us if details.since_us is None else _as_printed(details.since_us)
+        self.times_us = [_as_printed(time_us) for time_us in details.times_us or self._usual_times_us(past, details)]
+        self.offsets = details.metadata_offsets
+        self.input = details.input
+        self.errors = {event.error for event in evidence[-1:] if event.error}
+        own = self._own_keys(past, violation.get("key"), details)
+        transactions = self._transaction_states(past, own, details)
+        self.producers = {state.producer_id for state in transactions}
+        own += [state.key for state in transactions]
+        own += [partition for state in transactions[-_LAST_STATES:] for partition in state.partitions]
+        involved = list(details.keys)
+        if own:
+            involved += [name for name in details.row if _has_replicas(past, name)]
+        involved += _coordinator_partitions(past, [*own, *involved])
+        self.keys = list(dict.fromkeys([*own, *involved]))
+        self.further = set(involved).difference(own) if own else set()
         self.partitions = [key for key in self.keys if _has_replicas(past, key)]
         self.has_coordinator = any(past.all(*_COORDINATED, key=key) for key in self.keys)
         self.topics = {
             topic_of(key) if is_partition(key) and not past.all(*_COORDINATED, key=key) else key for key in self.keys
         }
-        message = re.split("Faults elsewhere|No fault|All faults", message)[0]
-        named = [violation.get("node"), *map(int, _NODE.findall(message)), *(one.node for one in self.evidence)]
+        named = [violation.get("node"), *details.nodes, *(one.node for one in self.evidence)]
+        named += map(broker_of, self.evidence)
         self.nodes = {node for node in named if node is not None}
         self.replicas = {one.node for key in self.partitions for one in past.all(ev.LogOpened, key=key)}
         self._session_owners = past.session_owners
@@ -105,27 +143,24 @@ class Subject:
             section for section in SECTIONS if section in violation["rule"]
         }
 
-    def _keys(self, past: Past, key: str | None, message: str) -> list[str]:
-        keys = [key, *(one.key for one in self.evidence if one.f != "disk-lost")]
-        # A row of derived state is named like `transaction/app`.
-        names = [name for row in _ROW.findall(message)[:1] for name in row.split("/")]
-        keys += [name for name in names if past.all(*_COORDINATED, key=name)]
-        writers = {producer_of(one) for one in self.evidence} | set(map(int, _PRODUCER.findall(message)))
-        written = past.all(ev.TxnStateWritten)
-        states = [one for one in written if one.index < self.end and (one.key in keys or one.producer_id in writers)]
-        self.producers = {one.producer_id for one in states}
-        keys += [one.key for one in states]
-        keys += [partition for one in states[-_LAST_STATES:] for partition in one.partitions]
-        further: list[str | None] = []
-        if any(keys) or not any(one.type == OBSERVE for one in self.evidence):
-            further += [name for name in _PARTITION.findall(message) if _has_replicas(past, name)]
-        further += [name for name in _GROUP.findall(message) if any(one.key == name for one in past.events)]
-        for owner in dict.fromkeys(one for one in (*keys, *further) if one and not _has_replicas(past, one)):
-            # A group or a transactional id is stored in a partition of an internal topic.
-            stored = (stored_in(one) for one in past.events if one.key == owner)
-            further.append(next((name for name in stored if str(name).startswith("__")), None))
-        self.further = set(further).difference(keys) if any(keys) else set()
-        return [one for one in dict.fromkeys((*keys, *further)) if one is not None]
+    def _usual_times_us(self, past: Past, details: Details) -> list[int]:
+        """Return when the violation showed, and when the wait or the operations began that it is about."""
+        if details.since_us is not None:
+            return [self.time_us, details.since_us]
+        if self.is_overdue:
+            return [self.time_us, *(heal.time_us for heal in past.all(ev.Heal))]
+        return [self.time_us, *(event.time_us for event in self.evidence if event.type == INVOKE)]
+
+    def _own_keys(self, past: Past, key: str | None, details: Details) -> list[str]:
+        keys = [key, *(event.key for event in self.evidence if event.f != "disk-lost")]  # its key is a file
+        keys += [name for name in details.row if past.all(*_COORDINATED, key=name)]
+        return [key for key in keys if key is not None]
+
+    def _transaction_states(self, past: Past, keys: Sequence[str], details: Details) -> list[ev.TxnStateWritten]:
+        """Return the states so far of these transactional ids, and of those whose producers are involved."""
+        writers = {*details.producers, *map(producer_of, self.evidence)}
+        states = (state for state in past.all(ev.TxnStateWritten) if state.index < self.end)
+        return [state for state in states if state.key in keys or state.producer_id in writers]
 
     def has_record(self, record: ev.RecordFields) -> bool:
         """Return whether a metadata record is about one of the keys."""
@@ -141,30 +176,47 @@ class Subject:
     def closeness(self, event: Event) -> float:
         """Return 1 for an event about the subject itself, less for one of its nodes, and 0 for an unrelated one."""
         if isinstance(event, ev.ZkSessionExpired):
-            return 0.9 if self.has_broker(self._session_owners.get(event.session)) else 0.3
+            is_own = self.has_broker(self._session_owners.get(event.session))
+            return Closeness.IN_ZOOKEEPER if is_own else Closeness.REMOTE
         if isinstance(event, ev.Injected):
-            nodes = fault_nodes(event)
-            if event.partition in self.keys or event.topic in self.topics or self.nodes & set(nodes):
-                return 1
-            is_near = not self.nodes or has_trait(event.f, Trait.SPLITS_CLUSTER) or any(map(self.has_broker, nodes))
-            return 0.8 if is_near else 0.4 if nodes else 0
+            return self._closeness_of_fault(event)
         key = None if event.key is None else key_of(event.key)
-        about = [record_partition(one) for _, one in records_of(event) if self.has_record(one)]
-        if about or key in self.keys or key in self.topics:
-            return 0.7 if self.further.issuperset(about or [key]) else 1
-        broker = broker_of(event)
-        if not self.keys:
-            if event.type != OBSERVE or (key is not None and _SECTION.get(event.f) != "Processes and disks"):
-                return 0.3 if event.type != OBSERVE or event.node in self.nodes else 0
-            is_own = not self.nodes or event.node in self.nodes or self.has_broker(broker)
-            return 0.5 + (0.3 if is_own else 0) + (0.2 if _SECTION.get(event.f) in self._sections else 0)
+        changed = [record_partition(record) for _, record in records_of(event) if self.has_record(record)]
+        if changed or key in self.keys or key in self.topics:
+            return Closeness.INVOLVED if self.further.issuperset(changed or [key]) else Closeness.SUBJECT
+        return self._closeness_to_keys(event) if self.keys else self._closeness_to_nodes(event)
+
+    def _closeness_of_fault(self, fault: ev.Injected) -> float:
+        nodes = fault_nodes(fault)
+        if fault.partition in self.keys or fault.topic in self.topics or self.nodes & set(nodes):
+            return Closeness.SUBJECT
+        if not self.nodes or has_trait(fault.f, Trait.SPLITS_CLUSTER) or any(map(self.has_broker, nodes)):
+            return Closeness.NODE
+        return Closeness.FAULT_ELSEWHERE if nodes else Closeness.UNRELATED
+
+    def _closeness_to_nodes(self, event: Event) -> float:
+        """Return the closeness to a subject without keys, such as the quorum."""
+        section = _SECTION.get(event.f)
+        if event.type != OBSERVE:
+            return Closeness.REMOTE
+        if event.key is not None and section != "Processes and disks":
+            return Closeness.REMOTE if event.node in self.nodes else Closeness.UNRELATED
+        closeness = Closeness.RELATED
+        if not self.nodes or event.node in self.nodes or self.has_broker(broker_of(event)):
+            closeness += _OWN_NODE
+        if section in self._sections:
+            closeness += _SAME_SECTION
+        return closeness
+
+    def _closeness_to_keys(self, event: Event) -> float:
+        """Return the closeness of an event that names none of the subject's keys."""
         if isinstance(event, ev.ZkAnswered | ev.ZkWatch) and any(f"/{one}/" in f"{event.path}/" for one in self.topics):
-            return 0.9
-        if key is not None or event.type != OBSERVE or _only_allocates_producer_ids(event):
-            return 0
+            return Closeness.IN_ZOOKEEPER
+        if event.key is not None or event.type != OBSERVE or _only_allocates_producer_ids(event):
+            return Closeness.UNRELATED
         if isinstance(event, _CONTROL) or any(self.has_broker(one.get("broker_id")) for _, one in records_of(event)):
-            return 0.7
+            return Closeness.INVOLVED
         if _SECTION.get(event.f) in ("Raft", "ZooKeeper", "Derived state and promises"):
-            return 0.1
-        receiver = event.to if isinstance(event, ev.ControlRequest) else broker
-        return 0.7 if self.has_broker(event.node) or self.has_broker(receiver) else 0.3
+            return Closeness.INTERNAL
+        receiver = event.to if isinstance(event, ev.ControlRequest) else broker_of(event)
+        return Closeness.INVOLVED if self.has_broker(event.node) or self.has_broker(receiver) else Closeness.REMOTE

@@ -9,43 +9,18 @@ A verdict can also be asked for while the run goes on. Then a copy is ended: `as
 
 import contextlib
 import copy
-import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from pathlib import Path
-from typing import Any, Self
+
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.cluster import injection, recovery
-from fencepost.harness.application.cluster.control import routes_of
-from fencepost.harness.application.cluster.control_port import ControlPort
-from fencepost.harness.application.cluster.services import RunningServices
-from fencepost.harness.application.cluster.topic_access import Data, Headers, Record, Writer, new_record, read_topic, why_unknown
-from fencepost.harness.application.cluster.watch import WATCH_S, ProgressWatch
-from fencepost.harness.application.dependencies.running import RunningDependencies
-from fencepost.harness.application.deployment import arguments
-from fencepost.harness.application.deployment.building import describe
-from fencepost.harness.application.deployment.checking_commands import CheckingCommands
-from fencepost.harness.application.deployment.course import Course, Outputs
-from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
-from fencepost.harness.application.deployment.security import GivenUsers, Security
+from fencepost.harness.application.deployment.course import Course
 from fencepost.harness.application.processes.cluster_server import ClusterServer
-from fencepost.harness.application.processes.command import PORT, RUN_DIR, SCHEMA_REGISTRY, Command
 from fencepost.harness.application.processes.instances import Supervisor
-from fencepost.harness.application.processes.output_tail import LINES, hiding, inherited_secrets
-from fencepost.harness.application.processes.real_supervisor import RealSupervisor
-from fencepost.harness.application.registry.client import Registry
+from fencepost.harness.application.processes.output_tail import LINES
 from fencepost.harness.application.results import load
 from fencepost.harness.application.results.client_bugs import suspects_in
 from fencepost.harness.application.results.missed_faults import why_not_connected
-from fencepost.harness.application.results.verdict import ApplicationResult, check_application
-from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.execution import WireExecution
-from fencepost.harness.wire.server import LOOPBACK, WireServer
-from fencepost.harness.wire.spec import WireSpec
-from fencepost.histories.durations import duration
-from fencepost.histories.errors import InputError
 
 
 def stop_processes(server: ClusterServer, course: Course, supervisors: Sequence[Supervisor]) -> None:

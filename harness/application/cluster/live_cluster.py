@@ -6,10 +6,8 @@ The course collects what the history does not show, such as failed commands and 
 """
 
 import contextlib
-import copy
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, Self
 
@@ -27,7 +25,7 @@ from fencepost.harness.application.cluster.topic_access import (
     read_topic,
     why_unknown,
 )
-from fencepost.harness.application.cluster.watch import WATCH_S, ProgressWatch
+from fencepost.harness.application.cluster.watch import ProgressWatch
 from fencepost.harness.application.dependencies.running import RunningDependencies
 from fencepost.harness.application.deployment import arguments
 from fencepost.harness.application.deployment.building import describe
@@ -39,19 +37,15 @@ from fencepost.harness.application.deployment.security import GivenUsers, Securi
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import PORT, RUN_DIR, SCHEMA_REGISTRY, Command
 from fencepost.harness.application.processes.instances import Supervisor
-from fencepost.harness.application.processes.output_tail import LINES, hiding, inherited_secrets
+from fencepost.harness.application.processes.output_tail import hiding, inherited_secrets
 from fencepost.harness.application.processes.real_supervisor import RealSupervisor
 from fencepost.harness.application.registry.client import Registry
-from fencepost.harness.application.results import load
-from fencepost.harness.application.results.client_bugs import suspects_in
-from fencepost.harness.application.results.missed_faults import why_not_connected
 from fencepost.harness.application.results.verdict import ApplicationResult, check_application
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import LOOPBACK, WireServer
 from fencepost.harness.wire.spec import WireSpec
-from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError
 
 
@@ -468,7 +462,6 @@ class LiveCluster:
             self.server.sleep(recovery.DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
             self._note_requests(self.course, execution)
-
 
     def _note_requests(self, course: Course, execution: WireExecution) -> None:
         course.environment_gap = course.environment_gap or recovery.why_unavailable(execution)

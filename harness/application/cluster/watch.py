@@ -8,10 +8,11 @@ Having nothing left to read is not enough. The application must also have been q
 less its offsets show. The `course` is the harness's record of this run.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.pipelines import stored_in
 from fencepost.checkers.kafka.application.progress import Progress, end_of
@@ -23,14 +24,11 @@ from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.wire.contents import ContentSpec, batch_contents, current_logs
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
-from fencepost.histories.durations import rough_duration
+from fencepost.histories.durations import duration, rough_duration
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import AppAssignment, AppFetch, AppProduce
-from collections.abc import Callable
-from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.histories.durations import duration
 
 #: The time between two looks at the application's progress.
 WATCH_S = 0.25

@@ -141,9 +141,9 @@ class Plan:
         ):
             return self.perform(self, run._replace(directory=Path(directory)), watch)
 
-    def symptom(self, violation: Mapping[str, Any]) -> str:
+    def symptom(self, violation: Mapping[str, Any]) -> tuple[str, ...]:
         """Return what a smaller exact run must keep of a violation, to be the same failure."""
-        return str(violation["rule"])
+        return (violation["rule"],)
 
     def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
         """Return the sets of instances that may break a rule without the others, by their names, the smallest first."""

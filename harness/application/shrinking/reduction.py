@@ -57,7 +57,7 @@ class Attempt:
     rule: str
     name: str | None = None
     repeats: str | None = None
-    symptom: str | None = None
+    symptom: tuple[str, ...] | None = None
 
 
 class Smaller(NamedTuple):
@@ -172,7 +172,7 @@ class _Search:
         self._began_s, self._budget_s = time.monotonic(), budget_s
         self._is_cut_short = False
         self._best = Tried(None, [], "", None)
-        self._symptom: str | None = None
+        self._symptom: tuple[str, ...] | None = None
         self._original = failure.repeats
         self._failed_to_fail: list[Smaller] = []
         faults = list(self._run.faults)

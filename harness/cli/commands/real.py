@@ -91,8 +91,8 @@ def zookeeper(nodes: int, clients: int, zookeeper_properties: Path | None, **opt
     from fencepost.harness.cluster_files.forms import Form
     from fencepost.harness.real.java.distributions import zookeeper_class_path
     from fencepost.harness.simulation.spec_checks import MAX_CLIENTS
-    from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
     from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
+    from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
 
     if sys.platform != "linux":
         raise InputError("ZooKeeper servers can be started only on Linux")

@@ -92,7 +92,7 @@ def test_the_steps_to_a_skipped_input_follow_that_record() -> None:
         "rule": "NoSkippedInput",
         "time_us": events[-1].time_us,
         "events": [1, 6],
-        "message": "The pipeline to invoices skipped 2 records of orders, the first at offset 2 of orders-0.",
+        "details": {"input": ["orders-0", 2]},
     }
     assert [step.line for step in Causes(HEADER, events).steps(violation)] == [
         "instance 0 fetched the offsets 0 to 5 of orders-0 at 3.000 s",

@@ -1,14 +1,15 @@
 """`run` and `campaign` report which faults were skipped, and why."""
 
 import json
+import pickle
 from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.analysis.coverage import coverage
-from fencepost.harness.analysis.skips import reason_class, skip_counts, skip_line, skipped_faults
-from fencepost.histories.recorder import Recorder
+from fencepost.harness.analysis.skips import skip_counts, skip_line, skipped_faults
+from fencepost.histories.recorder import Recorder, SkipReason, event_line
 
 _SCHEDULE = [
     {"kind": "shutdown", "at": "1s", "duration": "2s", "target": "node 1"},
@@ -31,7 +32,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 def history() -> Recorder:
     recorder = Recorder()
     recorder.fault(1_000_000, "kill", 1, {"fault": 0, "nodes": [1], "duration_us": 1})
-    recorder.fault(3_000_000, "kill", None, {"fault": 2, "nodes": []}, "node 1 is down already")
+    recorder.fault(3_000_000, "kill", None, {"fault": 2, "nodes": []}, SkipReason.of("{node} is down already", 1))
     recorder.fault(4_000_000, "heal", None, {"quiet_us": 1})
     return recorder
 
@@ -61,16 +62,28 @@ def test_an_unfinished_run_lists_no_untriggered_faults() -> None:
 
 
 @pytest.mark.parametrize(
-    ("why", "printed"),
+    ("why", "stored", "counted"),
     [
-        ("node 12 is down already", "the node is down already"),
-        ("node 3 may have the last copy of orders-0", "the node may have the last copy of a partition"),
-        ("no running broker knows clicks-1", "no running broker knows a partition"),
-        ("there are 6 brokers already", "there are 6 brokers already"),
+        (SkipReason.of("{node} is down already", 12), "node 12 is down already", "the node is down already"),
+        (
+            SkipReason.of("{node} may have the last copy of {partition}", 3, "orders-0"),
+            "node 3 may have the last copy of orders-0",
+            "the node may have the last copy of a partition",
+        ),
+        (
+            SkipReason.of("no running broker knows {partition}", partition="clicks-1"),
+            "no running broker knows clicks-1",
+            "no running broker knows a partition",
+        ),
+        ("there are 6 brokers already", "there are 6 brokers already", "there are 6 brokers already"),
     ],
 )
-def test_reasons_are_grouped_regardless_of_node_or_partition(why: str, printed: str) -> None:
-    assert reason_class(why) == printed
+def test_reasons_are_grouped_regardless_of_node_or_partition(why: str, stored: str, counted: str) -> None:
+    recorder = Recorder()
+    recorder.fault(0, "kill", None, {"fault": 0, "nodes": []}, why)
+    from_worker = pickle.loads(pickle.dumps(recorder.events))
+    assert coverage(from_worker).skips == {f"kill: {counted}": 1}
+    assert json.loads(event_line(recorder.events[0]))["error"] == stored
 
 
 def test_reasons_are_counted_by_kind_and_added_up() -> None:

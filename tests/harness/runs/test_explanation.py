@@ -17,6 +17,7 @@ from documents import words
 from report_data import violations_on
 from wrong_decisions import Decision, is_first_harmful, wrong_decisions
 
+from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.runs import explanation
 from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.run import RunResult, report, run, run_seeking
@@ -105,6 +106,14 @@ def test_a_liveness_failure_says_what_is_retried_since_when() -> None:
     assert "broker 1 sent BrokerHeartbeat" in line
     assert " got STALE_BROKER_EPOCH " in line
     assert " times, from " in line
+
+
+@pytest.mark.parametrize("bug_id", ["KAFKA-7164", "KAFKA-14616", "LATE-REGISTRATION"])
+def test_the_steps_do_not_depend_on_the_message(bug_id: str) -> None:
+    result, violation = _explained(bug_id)
+    causes = Causes(result.header, result.events)
+    reworded = violation | {"message": "Broker 3 has been without offset 1 of payments-0 since 0.100 s"}
+    assert causes.steps(violation) == causes.steps(reworded) != []
 
 
 def test_experiments_tell_what_is_needed_from_what_is_not() -> None:

@@ -36,6 +36,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.plurals import count
+from fencepost.histories.recorder import SkipReason
 from fencepost.histories.vocabulary import DescribeConfig
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields
@@ -133,7 +134,7 @@ class ExistingCluster(ObservedCluster):
         if kind not in COMMANDS_OF:
             return self.NOT_APPLICABLE
         if node_id is not None and node_id not in self.brokers:
-            return f"node {node_id} is not a broker of this cluster"
+            return SkipReason.of("{node} is not a broker of this cluster", node_id)
         return self._commands.cannot(kind)
 
     def is_running(self, node_id: int) -> bool:
@@ -186,7 +187,8 @@ class ExistingCluster(ObservedCluster):
             and self.observer.missed[node_id] == pending.missed
             and (self.observer.answered[node_id] - pending.answered >= _UNAFFECTED_ANSWERS)
         ):
-            self.recorder.amend_fault(pending.fault, f"node {node_id} kept answering after --{pending.command}")
+            why = SkipReason.of("{node} kept answering after --" + pending.command, node_id)
+            self.recorder.amend_fault(pending.fault, why)
         failure = self._run(undo, node_id)
         if failure is not None:
             self.give_up(failure)

@@ -219,6 +219,14 @@ def stalled() -> DriverRun:
     return DriverRun("consumer").fault().consume_new(partitions=0).poll(LATE_S)
 
 
+def test_the_symptom_of_a_stall_is_its_call_and_not_its_time() -> None:
+    def symptom(run: DriverRun) -> tuple[str, ...]:
+        return run.fault().wait(LATE_S).result().violations[0].details.symptom
+
+    assert symptom(consumer().call("close")) == symptom(consumer().wait(1).call("close"))
+    assert symptom(consumer().call("close")) != symptom(consumer().call("commit"))
+
+
 def renumbered() -> DriverRun:
     run = producer().send("a").write("a", 0, INFO, producer=[1, 0, 0])
     return run.write("a", producer=[1, 1, 0]).answer("a", 1)
