@@ -2,6 +2,9 @@
 
 For a wrong record, these are the requests that had it, and the errors just before. For a stall, they are the requests
 from the last success on. Equal ones are shown once, with their number.
+
+This serves `fencepost client`, in which each *instance* of a driver program uses the library under test. An *exchange*
+is one request with its response and its events. A `DriverLine` is what the driver printed about a call.
 """
 
 from bisect import bisect_right
@@ -33,11 +36,13 @@ from fencepost.histories.vocabulary import (
     DriverLine,
 )
 
+#: How many are shown: of the first and of the last requests, of the faults, and of the errors before a wrong record.
 _FIRST, _LAST, _FAULTS, _ERRORS = 4, 5, 3, 2
 #: An error or a fault that ended longer ago is not shown.
 _RECENT_US = 5_000_000
 #: The time of a response is shown if it took longer.
 _LATE_US = 100_000
+#: A request that was sent this shortly before the end may lack its response for that reason.
 _CUT_SHORT_US = 1_000_000
 #: Without an error, these say nothing about a stall.
 _ROUTINE = ("ApiVersions", "Heartbeat", "ConsumerGroupHeartbeat", "GetTelemetrySubscriptions", "Fetch")
@@ -84,22 +89,7 @@ class ViolationSteps:
         involved = [self._events[index] for index in violation["events"]]
         decisive, key = involved[-1], violation["key"]
         partition = key if topic_of(str(key)) in TOPICS else None
-        instances = self._facts.instances(_ROLES[violation["rule"]])
-        if isinstance(decisive, DriverLine):
-            instances = [decisive.instance]
-        own = [
-            one
-            for one in self._exchanges
-            if one.session.instance in instances and not self._is_cut_short(one) and _concerns(one, partition)
-        ]
-        if violation["rule"] in _STALLS:
-            groups = _since_last_success(own, decisive, partition)
-        elif violation["rule"] in _ENDS:
-            telling = [one for one in own if one.errors or one.api not in _ROUTINE]
-            groups = [[one] for one in telling if one.sent_us <= decisive.time_us][-_LAST:]
-        else:
-            groups = [[one] for one in self._with_record(own, involved, key)]
-        groups = groups if len(groups) <= _FIRST + _LAST else [*groups[:_FIRST], *groups[-_LAST:]]
+        groups = self._requests(violation["rule"], involved, key, partition)
         summaries = [_summary(group, partition) for group in groups]
         steps = [self._step(one.sent_us[0], one.words, one.events, one.broker) for one in summaries]
         first_us = min([decisive.time_us, *(step.time_us for step in steps)])
@@ -108,6 +98,21 @@ class ViolationSteps:
             steps.append(self._step(event.time_us, event_sentence(event, self._past), [event.index], event.node))
         steps.sort(key=lambda step: step.time_us)
         return step_fields(steps) | {"requests": [one._asdict() for one in summaries]}
+
+    def _requests(self, rule: str, involved: list[Event], key: str, partition: str | None) -> list[list[Exchange]]:
+        """Return the requests to show, equal ones as a group."""
+        decisive = involved[-1]
+        instances = [decisive.instance] if isinstance(decisive, DriverLine) else self._facts.instances(_ROLES[rule])
+        own = [exchange for exchange in self._exchanges if exchange.session.instance in instances]
+        own = [exchange for exchange in own if _concerns(exchange, partition) and not self._is_cut_short(exchange)]
+        if rule in _STALLS:
+            groups = _since_last_success(own, decisive)
+        elif rule in _ENDS:
+            notable = [exchange for exchange in own if _is_notable(exchange) and exchange.sent_us <= decisive.time_us]
+            groups = [[exchange] for exchange in notable[-_LAST:]]
+        else:
+            groups = [[exchange] for exchange in self._with_record(own, involved, key)]
+        return groups if len(groups) <= _FIRST + _LAST else groups[:_FIRST] + groups[-_LAST:]
 
     def _is_cut_short(self, exchange: Exchange) -> bool:
         """Whether the end of the run has come between a request and its response."""
@@ -129,6 +134,7 @@ class ViolationSteps:
         )
 
     def _with_record(self, own: list[Exchange], involved: list[Event], key: str) -> list[Exchange]:
+        """Return the requests that had a wrong record, the last errors before them, and those of its transaction."""
         indexes, decisive = {one.index for one in involved}, involved[-1]
         chosen = [one for one in self._exchanges if any(event.index in indexes for event in one.events)]
         lines_us = [one.time_us for one in involved if isinstance(one, DriverLine)]
@@ -164,26 +170,42 @@ def _concerns(exchange: Exchange, partition: str | None) -> bool:
     return not exchange.events or any(_about(one, partition) for one in exchange.events)
 
 
-def _since_last_success(own: list[Exchange], decisive: Event, partition: str | None) -> list[list[Exchange]]:
-    successes = [
-        one
-        for one in own
-        if one.ended_us is not None and not one.errors and one.sent_us <= decisive.time_us
-        if any(isinstance(event, AppProduce | AppFetch | AppCommit) for event in one.events)
-    ]
-    since = successes[-1:]
-    if any(one.api == "Produce" for one in successes):  # A pipeline can fetch ahead while its producer is stuck.
-        since = [one for one in successes if one.api != "Fetch"][-1:]
+def _is_notable(exchange: Exchange) -> bool:
+    return bool(exchange.errors) or exchange.api not in _ROUTINE
+
+
+def _is_progress(exchange: Exchange) -> bool:
+    """Whether a request has written, read or committed something."""
+    has_succeeded = exchange.ended_us is not None and not exchange.errors
+    return has_succeeded and any(isinstance(event, AppProduce | AppFetch | AppCommit) for event in exchange.events)
+
+
+def _since_last_success(own: list[Exchange], decisive: Event) -> list[list[Exchange]]:
+    successes = [exchange for exchange in own if _is_progress(exchange) and exchange.sent_us <= decisive.time_us]
+    last_successes = []
+    if successes:
+        start = successes[-1]
+        if any(exchange.api == "Produce" for exchange in successes):
+            # A pipeline can fetch ahead while its producer is stuck.
+            start = next(exchange for exchange in reversed(successes) if exchange.api != "Fetch")
+        last_successes = [start, successes[-1]]
+        own = own[own.index(start) :]
     groups: dict[object, list[Exchange]] = {}
-    for one in own[own.index(since[0]) :] if since else own:
-        if one in (*since, *successes[-1:]):
-            groups[one] = [one]
-        elif one.errors or one.ended_us is None or one.api not in _ROUTINE:
-            commits = [event.commit for event in one.events[:1] if isinstance(event, AppEndTransaction)]
-            outcome = (one.api, one.coordinator, *commits, *one.errors, one.ended_us is None)
-            is_any_broker = one.api in ("Metadata", "FindCoordinator")
-            groups.setdefault((None if is_any_broker else one.session.broker_id, *outcome), []).append(one)
+    for exchange in own:
+        if exchange in last_successes:
+            groups[exchange] = [exchange]
+        elif _is_notable(exchange) or exchange.ended_us is None:
+            groups.setdefault(_signature(exchange), []).append(exchange)
     return list(groups.values())
+
+
+def _signature(exchange: Exchange) -> tuple[object, ...]:
+    """Return what requests must have in common to be shown as one."""
+    is_for_any_broker = exchange.api in ("Metadata", "FindCoordinator")
+    broker = None if is_for_any_broker else exchange.session.broker_id
+    first_event = next(iter(exchange.events), None)
+    is_commit = first_event.commit if isinstance(first_event, AppEndTransaction) else None
+    return broker, exchange.api, exchange.coordinator, is_commit, tuple(exchange.errors), exchange.ended_us is None
 
 
 def _summary(group: list[Exchange], partition: str | None) -> Summary:
@@ -191,7 +213,8 @@ def _summary(group: list[Exchange], partition: str | None) -> Summary:
     events = [one for one in first.events if _about(one, partition)]
     request = "; ".join(filter(None, (_request(one) for one in events if one.type == INVOKE)))
     results = [result for one in events if one.type == OK for result in _results(one, partition)]
-    results += [] if first.coordinator is None else [f"broker {first.coordinator}"]
+    if first.coordinator is not None:
+        results.append(f"broker {first.coordinator}")
     # The other partitions of a Produce request have errors of their own.
     is_own = first.errors != [CLOSED] and any(isinstance(one, AppProduce) for one in events)
     errors = list(dict.fromkeys(one.error for one in events if one.error)) if is_own else first.errors
@@ -227,7 +250,9 @@ def _results(event: AppRequest, partition: str | None) -> Iterator[str]:
         case AppProduce():
             yield f"base offset {event.base_offset}"
         case AppFetch():
-            yield f"offsets {event.batches[0][1]} to {event.batches[-1][2] - 1}"
+            _, base_offset, _ = event.batches[0]
+            _, _, end_offset = event.batches[-1]
+            yield f"offsets {base_offset} to {end_offset - 1}"
         case AppFetchOffsets():
             yield _offsets(event.offsets, partition)
         case AppAssignment():

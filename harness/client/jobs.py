@@ -54,19 +54,19 @@ def jobs_of(
 
     is_plain: no group has one, and no job has unusual habits. That is for the sweep and the run that tries the driver.
     """
-    draw = Stream(seed, "driver jobs")
+    rng = Stream(seed, "driver jobs")
     members = {
         Role.PRODUCER: 1,
-        Role.CONSUMER: draw.between(1, 2),
-        Role.PIPELINE: 2 if draw.chance(1, 3) and Feature.GROUP_METADATA not in unsupported else 1,
+        Role.CONSUMER: rng.between(1, 2),
+        Role.PIPELINE: 2 if rng.chance(1, 3) and Feature.GROUP_METADATA not in unsupported else 1,
     }
-    shared = {"cooperative": draw.chance(1, 2), "properties": dict(properties)}
-    jobs = [
-        _job(Stream(seed, f"{role} {member}"), role, member) | shared
-        for role in Role
-        if not any(feature in unsupported for feature in ROLE_NEEDS[role])
-        for member in range(1 if is_plain else members[role])
-    ]
+    shared = {"cooperative": rng.chance(1, 2), "properties": dict(properties)}
+    if is_plain:
+        members = dict.fromkeys(members, 1)
+    jobs = []
+    for role in Role:
+        if not any(feature in unsupported for feature in ROLE_NEEDS[role]):
+            jobs += [_job(Stream(seed, f"{role} {member}"), role, member) | shared for member in range(members[role])]
     habits = Stream(seed, "driver habits")
     return jobs if is_plain or habits.chance(1, 2) else [_with_habits(habits, job) for job in jobs]
 
@@ -77,20 +77,24 @@ def for_case(job: Job, closes: bool) -> Job:
     closes: a consumer is closed from time to time.
     """
     producer = {name: value for name, value in job["producer"].items() if name != "delivery.timeout.ms"}
+    # The second of every four steps does not commit, so a pipeline aborts soon and regularly.
     steps = [step | {"commit": number % 4 != 1} for number, step in enumerate(job["steps"])]
     return job | {"producer": producer, "steps": steps, "close_after_ms": _CLOSE_AFTER_MS if closes else 0}
 
 
-def _with_habits(draw: Stream, job: Job) -> Job:
+def _with_habits(rng: Stream, job: Job) -> Job:
     """Let a job use its library in other ways. Half of the steps stay plain, and show its commits and its progress."""
     plain = {"commit": True} if job["role"] == Role.CONSUMER else {}
-    habits = {name: values for name, values in _HABITS.items() if draw.chance(1, 2)}
-    steps = [
+    habits = {name: values for name, values in _HABITS.items() if rng.chance(1, 2)}
+    steps = []
+    for number, step in enumerate(job["steps"]):
         # They come in threes, because a late cancellation hits the next step.
-        step | ({name: draw.choice(values) for name, values in habits.items()} if number // 3 % 2 else plain)
-        for number, step in enumerate(job["steps"])
-    ]
-    return job | {"defaults": draw.chance(1, 2), "steps": steps}
+        is_unusual = number % 6 >= 3
+        if is_unusual:
+            steps.append(step | {name: rng.choice(values) for name, values in habits.items()})
+        else:
+            steps.append(step | plain)
+    return job | {"defaults": rng.chance(1, 2), "steps": steps}
 
 
 def describing_job(properties: Mapping[str, str]) -> Job:
@@ -98,13 +102,13 @@ def describing_job(properties: Mapping[str, str]) -> Job:
     return jobs_of(0, (), properties)[0] | {"role": DESCRIBE}
 
 
-def _job(draw: Stream, role: Role, member: int) -> Job:
+def _job(rng: Stream, role: Role, member: int) -> Job:
     """The first consumer stays and commits by itself, so that every run has such commits and can show a stall."""
     is_second_consumer = role is Role.CONSUMER and member > 0
-    producer = _PRODUCER | {"linger.ms": draw.choice((0, 5, 50)), "compression.type": draw.choice(("none", "gzip"))}
+    producer = _PRODUCER | {"linger.ms": rng.choice((0, 5, 50)), "compression.type": rng.choice(("none", "gzip"))}
     if role is Role.PIPELINE:
         producer |= _TRANSACTIONS | {"transactional.id": f"{role}-{member}"}
-    elif draw.chance(1, 4):
+    elif rng.chance(1, 4):
         producer["delivery.timeout.ms"] = 5000
     return {
         "role": role.value,
@@ -114,41 +118,40 @@ def _job(draw: Stream, role: Role, member: int) -> Job:
         "consumer": _CONSUMER
         | {
             "group.id": GROUPS.get(role, role.value),
-            "enable.auto.commit": is_second_consumer and draw.chance(1, 2),
-            "max.partition.fetch.bytes": draw.choice((32_768, 1_048_576)),
+            "enable.auto.commit": is_second_consumer and rng.chance(1, 2),
+            "max.partition.fetch.bytes": rng.choice((32_768, 1_048_576)),
         },
         "defaults": False,
-        "close_after_ms": draw.between(4000, 12_000) if is_second_consumer else 0,
-        "steps": _producer_steps(draw) if role is Role.PRODUCER else _reading_steps(draw, role),
+        "close_after_ms": rng.between(4000, 12_000) if is_second_consumer else 0,
+        "steps": _producer_steps(rng) if role is Role.PRODUCER else _reading_steps(rng, role),
     }
 
 
-def _producer_steps(draw: Stream) -> list[dict[str, Any]]:
+def _producer_steps(rng: Stream) -> list[dict[str, Any]]:
     """Some producers wait after each step, and others have many sends open."""
-    waits_in_20 = draw.choice((0, 0, 1, 20))
+    waits_in_20 = rng.choice((0, 0, 1, 20))
     return [
         {
             "records": [
-                {"partition": draw.below(PARTITIONS), "size": draw.weighted(_SIZES)}
-                for _ in range(draw.weighted(_BURSTS))
+                {"partition": rng.below(PARTITIONS), "size": rng.weighted(_SIZES)} for _ in range(rng.weighted(_BURSTS))
             ],
-            "wait": draw.chance(waits_in_20, 20),
+            "wait": rng.chance(waits_in_20, 20),
             "commit": False,
-            "pause_ms": draw.weighted(_PAUSES_MS),
+            "pause_ms": rng.weighted(_PAUSES_MS),
         }
         for _ in range(_STEPS)
     ]
 
 
-def _reading_steps(draw: Stream, role: Role) -> list[dict[str, Any]]:
+def _reading_steps(rng: Stream, role: Role) -> list[dict[str, Any]]:
     """The second transaction writes its records and is aborted, so that every run has one."""
     commits_in_6 = 5 if role is Role.PIPELINE else 3
     return [
         {
             "records": [],
-            "wait": number == 1 or draw.chance(1, 2),
-            "commit": number != 1 and draw.chance(commits_in_6, 6),
-            "pause_ms": draw.weighted(_POLL_PAUSES_MS),
+            "wait": number == 1 or rng.chance(1, 2),
+            "commit": number != 1 and rng.chance(commits_in_6, 6),
+            "pause_ms": rng.weighted(_POLL_PAUSES_MS),
         }
         for number in range(_STEPS)
     ]

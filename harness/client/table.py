@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
 
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
@@ -73,27 +74,7 @@ class Table:
         known = [run for run in runs if "library" in run]
         self._library = known[0]["library"] if known else None
         self._documented = list(dict.fromkeys(run["documented"] for run in known if run.get("documented")))
-        self.rows: list[Row] = []
-        for rule, (role, title, _) in GUARANTEES.items():
-            violated = sum(rule.name in run["violated"] for run in known)
-            held = sum(rule.name in run["compared"] and rule.name not in run["violated"] for run in known)
-            compared = sum(run["compared"].get(rule.name, 0) for run in known)
-            reasons = [run["not_applicable"].get(rule.name) for run in known]
-            own = [why for run, why in zip(known, reasons, strict=True) if role in run.get("roles", ())]
-            reason = (own or reasons)[0] if known and all(reasons) else None
-            result = VIOLATED if violated else HELD if held else NOT_APPLICABLE if reason else NOT_CHECKED
-            self.rows.append(
-                Row(
-                    role=role.value,
-                    rule=rule.name,
-                    guarantee=title,
-                    result=result,
-                    held=held,
-                    violated=violated,
-                    compared=compared,
-                    reason=reason,
-                )
-            )
+        self.rows = [_row(rule, known) for rule in GUARANTEES]
 
     def to_data(self) -> dict[str, Any]:
         """Return the fields of `--json`."""
@@ -104,18 +85,49 @@ class Table:
         has_failed = any(row.violated for row in self.rows)
         if self._library is not None:
             screen.listed("library", [f"{self._library['name']} {self._library['version']}"], Rank.OTHER_OUTCOMES)
-        titles, rules = (max(len(getattr(row, name)) for row in self.rows) for name in ("guarantee", "rule"))
+        title_width = max(len(row.guarantee) for row in self.rows)
+        rule_width = max(len(row.rule) for row in self.rows)
         for role, group in groupby(self.rows, lambda row: row.role):
             rows = list(group)
             screen.listed(role, [_role_words(rows)], Rank.OTHER_OUTCOMES if has_failed else Rank.ALWAYS)
             if screen.verbose:
                 for row in rows:
-                    about = f"    {row.guarantee:<{titles}}  {row.rule:<{rules}}  "
+                    about = f"    {row.guarantee:<{title_width}}  {row.rule:<{rule_width}}  "
                     screen.heading(about, (row.words, _STYLES[row.result]), hang=6)
         if self._documented:
             screen.caveats("tolerated", [f"documented as fatal: {', '.join(self._documented)}"])
         if reasons := dict.fromkeys(row.reason for row in self.rows if row.reason):
             screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], Rank.NOTE)
+
+
+def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> Row:
+    violating = [run for run in runs if rule.name in run["violated"]]
+    holding = [run for run in runs if rule.name in run["compared"] and rule.name not in run["violated"]]
+    reason = _why_not_applicable(rule, runs)
+    if violating:
+        result = VIOLATED
+    elif holding:
+        result = HELD
+    else:
+        result = NOT_APPLICABLE if reason else NOT_CHECKED
+    return Row(
+        role=GUARANTEES[rule].role.value,
+        rule=rule.name,
+        guarantee=GUARANTEES[rule].title,
+        result=result,
+        held=len(holding),
+        violated=len(violating),
+        compared=sum(run["compared"].get(rule.name, 0) for run in runs),
+        reason=reason,
+    )
+
+
+def _why_not_applicable(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> str | None:
+    """Return a reason if the rule applies in no run. That of a run which had the rule's role says most."""
+    if not runs or not all(run["not_applicable"].get(rule.name) for run in runs):
+        return None
+    with_role = (run for run in runs if GUARANTEES[rule].role in run.get("roles", ()))
+    return str(next(with_role, runs[0])["not_applicable"][rule.name])
 
 
 def _role_words(rows: Sequence[Row]) -> str:

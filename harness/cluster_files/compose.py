@@ -8,7 +8,7 @@ largest is checked. Brokers with `profiles` are skipped if others exist.
 import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.harness.cluster_files.compose_services import read_services
 from fencepost.harness.cluster_files.containers import (
@@ -38,7 +38,22 @@ _NAMED_AS_A_NODE = re.compile(r"(?:kafka|broker|controller)[-_]?\d*")
 _OVERRIDE = re.compile(r"--override[ =]+[\"']?([\w.]+)=(\S*)")
 #: Folders in which the images look for a server.properties of the user's.
 _CONFIG_FOLDERS = ("/mnt/shared/config", "/bitnami/kafka/config")
-_Member = tuple[Service, list[Property]]
+#: A message names at most this many services.
+_MOST_NAMED = 8
+
+
+class _Member(NamedTuple):
+    """A service that runs Kafka, with the properties of its node."""
+
+    service: Service
+    properties: list[Property]
+
+
+class _Cluster(NamedTuple):
+    """Services that belong together, with the controllers or ZooKeeper servers that they use."""
+
+    quorum: set[str]
+    members: list[_Member]
 
 
 def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -> Description:
@@ -51,18 +66,12 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
     notes = description.notes
     services = [service for service in read_services(files, given) if service.replicas]
     candidates = [service for service in services if is_node(service)]
-    started = [service for service in candidates if not service.has_profile] or candidates
-    if len(started) < len(candidates):
-        notes.append(
-            f"{source}: left out, because only a profile starts them: "
-            f"{', '.join(service.name for service in candidates if service.has_profile)}"
-        )
+    started = _started(candidates, source, notes)
     ensemble = [service for service in services if is_zookeeper(service)]
-    members = _largest_cluster(
-        [(service, _properties(service, bool(ensemble), notes)) for service in started], source, notes
-    )
-    if not any("broker" in roles_of(properties) for _, properties in members):
-        names = ", ".join(service.name for service in services[:8]) or "none"
+    members = [_Member(service, _properties(service, bool(ensemble), notes)) for service in started]
+    members = _largest_cluster(members, source, notes)
+    if not _broker_count(members):
+        names = ", ".join(service.name for service in services[:_MOST_NAMED]) or "none"
         raise PropertyError(
             f"{source}: a Docker Compose file in which no service ({names}) has the image or the "
             "variables of a Kafka broker; give the file that has the brokers' settings"
@@ -73,30 +82,45 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
         if service not in candidates and _NAMED_AS_A_NODE.fullmatch(service.name)
     ]
     for service, properties in members:
-        if service.replicas > 1 and values_of(properties).get("process.roles"):
-            raise PropertyError(
-                f"{service.origin}: the {service.replicas} replicas of {service.name} would have the "
-                "same node.id; give each node its own service"
-            )
-        note_storage(service, properties, bool(_mounted_file(service)), description)
-        description.groups.append(node_group(service, properties, _mounted_file(service)))
-        description.sites.append(service.site_of_node(properties))
-        if service.replicas > 1:
-            properties = [item for item in properties if item.name != "broker.id"]
-        description.nodes += [
-            (f"{source} (service {service.name})", with_plain_listeners(properties, service.origin))
-            for _ in range(service.replicas)
-        ]
-    if not values_of(members[0][1]).get("process.roles"):
-        read_ensemble([_zookeeper(service) for service in ensemble], members[0][1], description)
+        _add_nodes(service, properties, source, description)
+    if not values_of(members[0].properties).get("process.roles"):
+        read_ensemble([_zookeeper(service) for service in ensemble], members[0].properties, description)
     description.release = oldest_release(service for service, _ in members)
     description.topics = [topic for service in services for topic in created_topics(service)]
     return description
 
 
+def _started(services: list[Service], source: str, notes: list[str]) -> list[Service]:
+    """Return those that start without a profile, or all if each has one."""
+    always = [service for service in services if not service.has_profile]
+    optional = [service.name for service in services if service.has_profile]
+    if always and optional:
+        notes.append(f"{source}: left out, because only a profile starts them: {', '.join(optional)}")
+    return always or services
+
+
+def _add_nodes(service: Service, properties: list[Property], source: str, description: Description) -> None:
+    """Add a node for each replica of a service, with its storage and its placement."""
+    if service.replicas > 1 and values_of(properties).get("process.roles"):
+        raise PropertyError(
+            f"{service.origin}: the {service.replicas} replicas of {service.name} would have the "
+            "same node.id; give each node its own service"
+        )
+    note_storage(service, properties, bool(_mounted_file(service)), description)
+    description.groups.append(node_group(service, properties, _mounted_file(service)))
+    description.sites.append(service.site_of_node(properties))
+    if service.replicas > 1:
+        properties = [item for item in properties if item.name != "broker.id"]
+    description.nodes += [
+        (f"{source} (service {service.name})", with_plain_listeners(properties, service.origin))
+        for _ in range(service.replicas)
+    ]
+
+
 def _properties(service: Service, has_zookeeper: bool, notes: list[str]) -> list[Property]:
     """The properties with which the service's node starts."""
-    for origin, path in service.missing_files:
+    if service.missing_files:
+        origin, path = service.missing_files[0]
         raise PropertyError(
             f"{origin}: {path}, with settings of {service.name}, is not there; put it there, or give "
             "the output of `docker compose config`"
@@ -132,30 +156,18 @@ def _zookeeper(service: Service) -> ZooKeeper:
 
 def _largest_cluster(members: list[_Member], source: str, notes: list[str]) -> list[_Member]:
     """Nodes form one cluster if they share a controller, or a ZooKeeper server and the chroot. Return the largest."""
-    clusters: list[tuple[set[str], list[_Member]]] = []
-    for service, properties in members:
-        values = values_of(properties)
-        if values.get("process.roles"):
-            hosts = hosts_of(
-                values.get("controller.quorum.voters") or values.get("controller.quorum.bootstrap.servers", "")
-            )
-            keys = {service.name if host in ("localhost", "127.0.0.1") else host for host in hosts}
-        else:
-            connect = values["zookeeper.connect"]
-            keys = {f"{host}/{connect.partition('/')[2]}" for host in hosts_of(connect)}
-        joined = [cluster for cluster in clusters if cluster[0] & keys]
-        clusters = [
-            *(cluster for cluster in clusters if not cluster[0] & keys),
-            (
-                keys.union(*(known for known, _ in joined)),
-                [*(member for _, nodes in joined for member in nodes), (service, properties)],
-            ),
-        ]
-    largest = max(
-        (nodes for _, nodes in clusters),
-        default=[],
-        key=lambda nodes: sum(one.replicas for one, properties in nodes if "broker" in roles_of(properties)),
-    )
+    clusters: list[_Cluster] = []
+    for member in members:
+        quorum = _quorum_of(member)
+        merged = _Cluster(set(quorum), [])
+        for cluster in list(clusters):
+            if cluster.quorum & quorum:
+                clusters.remove(cluster)
+                merged.quorum.update(cluster.quorum)
+                merged.members.extend(cluster.members)
+        merged.members.append(member)
+        clusters.append(merged)
+    largest = max((cluster.members for cluster in clusters), default=[], key=_broker_count)
     if len(clusters) > 1:
         taken = [service.name for service, _ in largest]
         notes.append(
@@ -163,3 +175,18 @@ def _largest_cluster(members: list[_Member], source: str, notes: list[str]) -> l
             f"{', '.join(service.name for service, _ in members if service.name not in taken)}"
         )
     return largest
+
+
+def _quorum_of(member: _Member) -> set[str]:
+    """Return the hosts of a node's controllers, or those of its ZooKeeper servers with the chroot."""
+    values = values_of(member.properties)
+    if not values.get("process.roles"):
+        connect = values["zookeeper.connect"]
+        _, _, chroot = connect.partition("/")
+        return {f"{host}/{chroot}" for host in hosts_of(connect)}
+    voters = values.get("controller.quorum.voters") or values.get("controller.quorum.bootstrap.servers", "")
+    return {member.service.name if host in ("localhost", "127.0.0.1") else host for host in hosts_of(voters)}
+
+
+def _broker_count(members: list[_Member]) -> int:
+    return sum(service.replicas for service, properties in members if "broker" in roles_of(properties))

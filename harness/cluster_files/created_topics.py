@@ -11,33 +11,47 @@ from fencepost.model.configuration.cluster.unmodelled import COMPUTED_OPTIONS, P
 from fencepost.model.configuration.environment import WURSTMEISTER
 from fencepost.model.configuration.properties_file import Property
 
+#: The arguments of one call, up to the end of the shell's command. A backslash continues the line.
 _CREATION = re.compile(r"kafka-topics(?:\.sh)?\s((?:\\\n|(?!kafka-topics)[^\n;&|])*)")
 _OPTION = re.compile(r"--(topic|partitions|replication-factor|config)[ =]+(\S+)")
+#: `name:partitions:replicas`
+_LISTED_TOPIC = re.compile(r"([\w.-]+):([1-9]\d{0,6}):([1-9]\d{0,2})\b")
+#: A variable or a command of the shell, or the mark of a Compose variable without a value.
+_COMPUTED = re.compile(r"[$`\0]")
 
 
 def created_topics(service: Service) -> Iterator[Topic]:
     """The topics of wurstmeister's KAFKA_CREATE_TOPICS, and of `kafka-topics --create`.
 
-    A topic whose replicas or settings a script computes is marked, so that no gate passes for it.
+    A topic whose replicas or settings a script computes is marked, so that `advise` does not call it safe.
     """
     for item in service.variables:
         if item.name == "KAFKA_CREATE_TOPICS" and maker_of(service) == WURSTMEISTER:
-            for name, partitions, replicas in re.findall(r"([\w.-]+):([1-9]\d{0,6}):([1-9]\d{0,2})\b", item.value):
+            for name, partitions, replicas in _LISTED_TOPIC.findall(item.value):
                 yield Topic(name, int(partitions), int(replicas), origin=item.origin)
     for arguments in _CREATION.findall(service.command):
-        pairs = [(option, value.strip("\"'")) for option, value in _OPTION.findall(arguments)]
-        options = dict(pairs)
-        if "--create" not in arguments or "topic" not in options:
-            continue
-        name, copies = UNSET.sub(r"$\1", options["topic"]), _number(options.get("replication-factor"))
-        configs = [value for option, value in pairs if option == "config"]
-        if (copies is None and "replication-factor" in options) or any(re.search(r"[$`\0]", one) for one in configs):
-            yield Topic(name, settings=((COMPUTED_OPTIONS, "true"),), origin=service.origin)
-            continue
-        settings = [Property(value.partition("=")[0], value.partition("=")[2], service.origin) for value in configs]
-        if "--replica-placement" in arguments:
-            settings.append(Property(PLACEMENT_OF_TOPIC, "true", service.origin))
-        yield Topic(name, _number(options.get("partitions")), copies, topic_settings(settings), origin=service.origin)
+        if "--create" in arguments and (topic := _topic_of_call(arguments, service.origin)) is not None:
+            yield topic
+
+
+def _topic_of_call(arguments: str, origin: str) -> Topic | None:
+    pairs = [(option, value.strip("\"'")) for option, value in _OPTION.findall(arguments)]
+    options = dict(pairs)
+    if "topic" not in options:
+        return None
+    name = UNSET.sub(r"$\1", options["topic"])  # a variable without a value is shown as $NAME
+    replicas = _number(options.get("replication-factor"))
+    configs = [value for option, value in pairs if option == "config"]
+    has_computed_replicas = replicas is None and "replication-factor" in options
+    if has_computed_replicas or any(map(_COMPUTED.search, configs)):
+        return Topic(name, settings=((COMPUTED_OPTIONS, "true"),), origin=origin)
+    settings = []
+    for config in configs:
+        setting, _, value = config.partition("=")
+        settings.append(Property(setting, value, origin))
+    if "--replica-placement" in arguments:
+        settings.append(Property(PLACEMENT_OF_TOPIC, "true", origin))
+    return Topic(name, _number(options.get("partitions")), replicas, topic_settings(settings), origin=origin)
 
 
 def _number(text: str | None) -> int | None:

@@ -12,11 +12,13 @@ from fencepost.harness.cluster_files.running import Reported
 from fencepost.model.configuration.known import TOPIC_PROPERTIES, server_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError
 
+#: "All configs for broker 1 are:". Old releases list the settings in the rest of that line.
 _HEADER = re.compile(
     r"^[ \t]*(?:(?P<scope>All|Dynamic|Default|Quota|SCRAM credential) +)?configs? +for +(?P<kind>[\w-]+?)s?"
     r"(?:[ :]+(?P<name>\S*?))?(?: +in the cluster)? +are\b:?(?P<rest>.*)$",
     re.IGNORECASE | re.MULTILINE,
 )
+#: "  min.insync.replicas=2 sensitive=false synonyms={STATIC_BROKER_CONFIG:min.insync.replicas=2, ...}"
 _ENTRY = re.compile(
     r"^[ \t]*(?P<name>[\w.-]+)=(?P<value>.*?)[ \t]sensitive=(?P<sensitive>true|false)"
     r"(?:[ \t]+synonyms=\{(?P<source>\w*).*)?[ \t]*$",
@@ -54,37 +56,47 @@ def read_described_configs(text: str, source: str) -> list[Section]:
     Entries before any heading, as `grep` leaves them, are those of all brokers.
     Raises PropertyError for an entry that is cut off, or is of an unnamed topic.
     """
-    sections = [Section("broker", "", False, source)]
+    sections = [Section(kind="broker", name="", is_complete=False, origin=source)]
     for number, line in enumerate(text.replace("\xa0", " ").split("\n"), 1):
         origin = f"{source} line {number}"
+        has_heading = len(sections) > 1
         if header := _HEADER.match(line):
-            name = (header["name"] or "").strip("'\"")
-            is_default = name == "<default>" or (header["scope"] or "").lower() == "default"
-            sections.append(
-                Section(
-                    header["kind"].lower().removeprefix("default-"),
-                    "" if is_default else name,
-                    (header["scope"] or "").lower() == "all",
-                    origin,
-                    [Reported(item, False) for item in listed_settings(header["rest"].strip(), origin)],
-                )
-            )
+            sections.append(_section_of(header, origin))
         elif entry := _ENTRY.match(line):
-            if len(sections) == 1 and "TOPIC" in (entry["source"] or "").upper():
+            if not has_heading and "TOPIC" in (entry["source"] or "").upper():
                 raise PropertyError(
                     f"{origin}: no earlier line names the topic of this setting; give the "
                     "whole output of kafka-configs --describe"
                 )
             if entry["sensitive"].lower() == "false" and entry["value"].strip() != "null":
-                item = Property(entry["name"].lower(), entry["value"].strip(), origin)
-                is_default = entry["source"] is not None and entry["source"].upper() in ("", "DEFAULT_CONFIG")
-                sections[-1].settings.append(
-                    Reported(item, is_default, (entry["source"] or "").upper() == "DYNAMIC_DEFAULT_BROKER_CONFIG")
-                )
-        elif len(sections) > 1 and (cut := _NAME.match(line)) and cut[1] in (*server_fields(), *TOPIC_PROPERTIES):
+                sections[-1].settings.append(_setting_of(entry, origin))
+        elif has_heading and (cut := _NAME.match(line)) and cut[1] in (*server_fields(), *TOPIC_PROPERTIES):
             raise PropertyError(
                 f"{origin}: the line of {cut[1]} is cut off; save the output of kafka-configs --describe again"
             )
     return [
         section for section in sections if section.kind in ("broker", "topic") and (section.settings or section.name)
     ]
+
+
+def _section_of(header: re.Match[str], origin: str) -> Section:
+    name = (header["name"] or "").strip("'\"")
+    scope = (header["scope"] or "").lower()
+    is_default = name == "<default>" or scope == "default"
+    return Section(
+        kind=header["kind"].lower().removeprefix("default-"),
+        name="" if is_default else name,
+        is_complete=scope == "all",
+        origin=origin,
+        settings=[Reported(item, is_default=False) for item in listed_settings(header["rest"].strip(), origin)],
+    )
+
+
+def _setting_of(entry: re.Match[str], origin: str) -> Reported:
+    """The first of an entry's synonyms says where its value comes from. An empty list means the default."""
+    source = None if entry["source"] is None else entry["source"].upper()
+    return Reported(
+        Property(entry["name"].lower(), entry["value"].strip(), origin),
+        is_default=source in ("", "DEFAULT_CONFIG"),
+        is_for_all=source == "DYNAMIC_DEFAULT_BROKER_CONFIG",
+    )

@@ -1,4 +1,9 @@
-"""Turn a description into the model's cluster: count its nodes, and fit its topics to its brokers."""
+"""Turn a description into the model's cluster: count its nodes, and fit its topics to its brokers.
+
+A *description* is what the user's files say: topics, and nodes as (source, properties). It is *whole* if it has all the
+nodes, as a Compose file does. Then the topics must fit those brokers. A single `server.properties` is not whole, so the
+number of brokers is inferred from the topics. Whatever is changed or assumed gets a note for the user.
+"""
 
 from dataclasses import replace
 
@@ -28,6 +33,8 @@ from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID
 from fencepost.model.configuration.values import whole_number
 
 _DEFAULT_OFFSETS_REPLICATION = 3
+#: The number of brokers, and of controllers, if nothing shows it.
+_USUAL_NODES = 3
 
 
 def given_cluster(description: Description, mode: str, has_broker_count: bool) -> GivenCluster:
@@ -40,28 +47,34 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
     if description.is_whole:
         nodes = _within_brokers(nodes, description)
     cluster = read_cluster(nodes, mode, description.release, description.is_reported)
-    given = cluster.given
     if not description.has_node_files:
-        given.remarks[:] = [line for line in given.remarks if not isinstance(line, WouldNotStart)]
+        _drop_remarks(cluster, WouldNotStart)
     description.notes += [
         EphemeralStorage(f"{fact.words}; that is ephemeral storage, but the simulation keeps a disk over a restart")
         for fact in description.ephemeral
         if fact.source is Source.FILE
     ]
-    description.notes += _refused_writes(given.modelled, description.release)
+    description.notes += _refused_writes(cluster.given.modelled, description.release)
     if mode == "zk" and any(0 <= one - FIRST_CONTROLLER_ID < MAX_CONTROLLERS for one in cluster.broker_ids):
         description.notes.append(
             f"the model keeps the ids from {FIRST_CONTROLLER_ID} for controllers, so the run counts the brokers from 1"
         )
         cluster = replace(cluster, broker_ids=())
     if description.zookeepers is not None:
-        given.remarks[:] = [line for line in given.remarks if not isinstance(line, AboutEnsemble)]
+        _drop_remarks(cluster, AboutEnsemble)
         cluster = replace(cluster, zookeepers=description.zookeepers)
     if description.is_whole and cluster.brokers is None:
-        given.remarks[:] = [line for line in given.remarks if not isinstance(line, AboutRacks)]
-        controllers = (cluster.controllers or 1) if cluster.combined else cluster.controllers
-        return replace(cluster, controllers=controllers, brokers=controllers if cluster.combined else 1)
+        _drop_remarks(cluster, AboutRacks)
+        if not cluster.combined:
+            return replace(cluster, brokers=1)
+        count = cluster.controllers or 1
+        return replace(cluster, controllers=count, brokers=count)
     return cluster if description.is_whole or has_broker_count else _with_placed_brokers(cluster, description)
+
+
+def _drop_remarks(cluster: GivenCluster, kind: type) -> None:
+    """Drop the remarks of one kind, which the reader of properties has made without knowing the other files."""
+    cluster.given.remarks[:] = [remark for remark in cluster.given.remarks if not isinstance(remark, kind)]
 
 
 def _refused_writes(values: dict[str, str], release: str | None) -> list[str]:
@@ -76,20 +89,18 @@ def _refused_writes(values: dict[str, str], release: str | None) -> list[str]:
 
 def real_racks(description: Description) -> dict[int, str]:
     """Broker id -> its rack, for the brokers whose id and rack are known and not assumed."""
-    racks = {
-        node_id_of(properties): next((item for item in reversed(properties) if item.name == RACK), None)
-        for _, properties in description.nodes
-        if "broker" in roles_of(properties)
-    }
-    return (
-        {}
-        if description.has_assumed_racks
-        else {
-            node_id: rack.value
-            for node_id, rack in racks.items()
-            if node_id is not None and rack is not None and rack.value and rack.origin != ASSUMED
-        }
-    )
+    if description.has_assumed_racks:
+        return {}
+    stated: dict[int, Property | None] = {}
+    for _, properties in description.nodes:
+        node_id = node_id_of(properties)
+        if node_id is not None and "broker" in roles_of(properties):
+            stated[node_id] = _last_of_each(properties).get(RACK)
+    return {node_id: rack.value for node_id, rack in stated.items() if rack and rack.value and rack.origin != ASSUMED}
+
+
+def _last_of_each(properties: list[Property]) -> dict[str, Property]:
+    return {item.name: item for item in properties}
 
 
 def _with_real_offsets_topic(description: Description) -> list[Node]:
@@ -109,40 +120,48 @@ def _with_real_offsets_topic(description: Description) -> list[Node]:
 
 def _within_brokers(nodes: list[Node], description: Description) -> list[Node]:
     """Limit the brokers to the model's maximum, and the replicas to the number of brokers."""
-    notes = description.notes
-    brokers = [node for node in nodes if "broker" in roles_of(node[1])]
+    roles = [roles_of(properties) for _, properties in nodes]
+    brokers = [place for place, own in enumerate(roles) if "broker" in own]
     if len(brokers) > MAX_BROKERS:
-        notes.append(f"the cluster has {len(brokers)} brokers; the first {MAX_BROKERS} are simulated")
-        left_out = set(map(id, sorted(brokers, key=lambda node: "controller" not in roles_of(node[1]))[MAX_BROKERS:]))
-        nodes = [node for node in nodes if id(node) not in left_out]
+        description.notes.append(f"the cluster has {len(brokers)} brokers; the first {MAX_BROKERS} are simulated")
+        controllers_first = sorted(brokers, key=lambda place: "controller" not in roles[place])
+        left_out = set(controllers_first[MAX_BROKERS:])
+        nodes = [node for place, node in enumerate(nodes) if place not in left_out]
     count = min(len(brokers), MAX_BROKERS)
+    _limit_topics(description, count)
+    return [(source, _limited_defaults(properties, count, description.notes)) for source, properties in nodes]
 
-    def fitted(item: Property) -> list[Property]:
-        if item.name not in (REPLICATION, OFFSETS_REPLICATION) or (whole_number(item.value) or 0) <= count:
-            return [item]
-        if (item.name, item.value) == (OFFSETS_REPLICATION, str(_DEFAULT_OFFSETS_REPLICATION)):
-            return []  # Kafka's default applies; the model then reports that no group can work
+
+def _limit_topics(description: Description, brokers: int) -> None:
+    too_large = [topic for topic in description.topics if (topic.replicas or 0) > brokers]
+    if not too_large:
+        return
+    description.notes.append(
+        f"{too_large[0].origin}: {len(too_large)} topics, first {too_large[0].name}, have more replicas "
+        f"than there are brokers; a replication factor of {brokers} is simulated"
+    )
+    description.topics = [
+        replace(topic, replicas=brokers) if (topic.replicas or 0) > brokers else topic for topic in description.topics
+    ]
+
+
+def _limited_defaults(properties: list[Property], brokers: int, notes: list[str]) -> list[Property]:
+    """Return a node's properties with replication factors that this many brokers can serve."""
+    limited = []
+    for item in _last_of_each(properties).values():
+        if item.name not in (REPLICATION, OFFSETS_REPLICATION) or (whole_number(item.value) or 0) <= brokers:
+            limited.append(item)
+            continue
+        if item.name == OFFSETS_REPLICATION and item.value == str(_DEFAULT_OFFSETS_REPLICATION):
+            continue  # Kafka's default applies; the model then reports that no group can work
         notes.append(
             NoEffect(
                 f"{item.origin}: with {item.name}={item.value} Kafka cannot create a topic, because the "
-                f"number of brokers is {count}; {count} is simulated"
+                f"number of brokers is {brokers}; {brokers} is simulated"
             )
         )
-        return [replace(item, value=str(count))]
-
-    too_large = [topic for topic in description.topics if (topic.replicas or 0) > count]
-    if too_large:
-        notes.append(
-            f"{too_large[0].origin}: {len(too_large)} topics, first {too_large[0].name}, have more replicas "
-            f"than there are brokers; a replication factor of {count} is simulated"
-        )
-        description.topics = [
-            replace(topic, replicas=count) if (topic.replicas or 0) > count else topic for topic in description.topics
-        ]
-    return [
-        (name, [one for item in {item.name: item for item in properties}.values() for one in fitted(item)])
-        for name, properties in nodes
-    ]
+        limited.append(replace(item, value=str(brokers)))
+    return limited
 
 
 def _with_placed_brokers(cluster: GivenCluster, description: Description) -> GivenCluster:
@@ -159,10 +178,12 @@ def _with_placed_brokers(cluster: GivenCluster, description: Description) -> Giv
     if not needed:
         return cluster
     offsets = int(cluster.given.modelled.get(OFFSETS_REPLICATION, _DEFAULT_OFFSETS_REPLICATION))
-    brokers = max(
-        needed, cluster.replicas, offsets, 0 if ids else 3, (cluster.controllers or 3) if cluster.combined else 0
-    )
-    if ids:
+    brokers = max(needed, cluster.replicas, offsets)
+    if cluster.combined:
+        brokers = max(brokers, cluster.controllers or _USUAL_NODES)
+    if not ids:
+        brokers = max(brokers, _USUAL_NODES)
+    else:
         description.notes.append(
             f"the number of brokers, {brokers}, is taken from the replicas of the topics; --brokers changes it"
         )

@@ -88,6 +88,9 @@ class File:
         return PropertyError(f"{self.path}: this seems to be {self.other or self.form.value}; give {wanted}")
 
 
+#: A form that is read, or the words for one that is not.
+_Found = Form | str
+
 _EMPTY = "an empty file"
 _TEMPLATE = "a template (Helm, Jinja) that is not rendered"
 #: Unsupported forms, each with a pattern that identifies it.
@@ -135,11 +138,14 @@ _BY_A_NAME = (
     ("MirrorMaker's properties", ("clusters",)),
     ("a log directory's meta.properties", ("directory.id",)),
 )
+#: Limits for the search for a misspelt name, which is slow.
+_MOST_GUESSES, _LONGEST_NAME = 20, 100
 _COMMENT = re.compile(r"\s*(?:[#!].*)?")
 _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?[^\s:=]+\s*=")
 _VARIABLE = re.compile(r"\s*(?:export\s+)?[A-Za-z_]\w*\s*(?:=.*)?", re.ASCII)
 _KAFKA_VARIABLE = re.compile(r"\s*(?:export\s+)?(?:KAFKA_\w+|SPRING_KAFKA_\w+)\s*=", re.ASCII)
 _SECTION = re.compile(r"\[[\w .:-]+\]\s*")
+#: `name:` without a value, an item of a list, the start of a document, or an opening bracket.
 _STRUCTURE = re.compile(r"""\s*(?:["']?[\w./-]+["']?:\s*(?:[#&|>].*)?|- .*|---\s*|[{\[]\s*(?:["{\[].*)?)""")
 _NAME = re.compile(r"[\w.\[\]-]+")
 
@@ -148,18 +154,8 @@ def recognize(path: Path) -> File:
     """Read a file and detect its form. Raises PropertyError if it cannot be read, or is invalid YAML."""
     text = read_text(path).replace("\r\n", "\n").replace("\r", "\n")
     lines = [line for line in text.split("\n") if not _COMMENT.fullmatch(line)]
-    found: Form | str | None = None
     documents: list[Any] = []
-    if "\0" in text:
-        found = "a binary file"
-    elif not lines:
-        found = _EMPTY
-    elif described_topics.is_described(text) or described_configs.is_described(text):
-        found = Form.DESCRIBED
-    elif path.name.endswith(JSON_VARIABLES) or _is_terraform(text, lines, path):
-        found = Form.TERRAFORM
-    else:
-        found = next((name for name, pattern in _BY_A_LINE if pattern.search(text)), None)
+    found = _by_signature(text, lines, path)
     if found is None and _may_be_yaml(lines):
         try:
             documents = yaml_documents(text, str(path))
@@ -178,16 +174,29 @@ def recognize(path: Path) -> File:
     return File(path, found, text, other, documents)
 
 
+def _by_signature(text: str, lines: list[str], path: Path) -> _Found | None:
+    """Return the form if it shows without parsing the text. `lines` has neither comments nor empty lines."""
+    if "\0" in text:
+        return "a binary file"
+    if not lines:
+        return _EMPTY
+    if described_topics.is_described(text) or described_configs.is_described(text):
+        return Form.DESCRIBED
+    if path.name.endswith(JSON_VARIABLES) or _is_terraform(text, lines, path):
+        return Form.TERRAFORM
+    return next((name for name, pattern in _BY_A_LINE if pattern.search(text)), None)
+
+
+def _first_hcl_line(lines: list[str]) -> str:
+    """Return the first line after the comments `/* ... */` and `//`."""
+    text = re.sub(r"(?s)\A\s*/\*.*?\*/", "", "\n".join(lines))
+    stripped = map(str.strip, text.split("\n"))
+    return next((line for line in stripped if line and not line.startswith("//")), "")
+
+
 def _is_terraform(text: str, lines: list[str], path: Path) -> bool:
-    """A block inside a script or YAML does not count. Variables can have any name, so their suffix does."""
-    first = next(
-        (
-            line.strip()
-            for line in re.sub(r"(?s)\A\s*/\*.*?\*/", "", "\n".join(lines)).split("\n")
-            if line.strip() and not line.lstrip().startswith("//")
-        ),
-        "",
-    )
+    """Whether a file begins with a block or a value of Terraform's. A block inside a script or YAML does not count."""
+    first = _first_hcl_line(lines)
     if re.match(r"\w+[^=:]*\{", first):
         return _TERRAFORM.search(text) is not None
     has_properties = "<<" not in text and re.search(r"(?m)^[a-z]+\.[\w.]+ *=|^(?:export )?KAFKA_", text)
@@ -205,7 +214,7 @@ def _is_structured(lines: list[str]) -> bool:
     return any(_STRUCTURE.fullmatch(line) and not is_known_to_brokers(line.strip(" :")) for line in lines)
 
 
-def _of_yaml(documents: list[Any], text: str, path: Path) -> Form | str | None:
+def _of_yaml(documents: list[Any], text: str, path: Path) -> _Found | None:
     """Return the form of a YAML file, or None without nesting, because flat `name: value` lines are properties too."""
     mappings = [document for document in documents if isinstance(document, dict)]
     if confluent_operator.own_resources(documents):
@@ -223,6 +232,12 @@ def _of_yaml(documents: list[Any], text: str, path: Path) -> Form | str | None:
         return Form.HELM
     if _is_compose(top):
         return Form.COMPOSE
+    return _unsupported_yaml(documents, top, text)
+
+
+def _unsupported_yaml(documents: list[Any], top: dict[Any, Any], text: str) -> str | None:
+    """Say what a YAML file seems to be, for its refusal. `top` is its first mapping."""
+    mappings = [document for document in documents if isinstance(document, dict)]
     if text.lstrip().startswith(("{", "[")) and any(isinstance(one, dict | list) for one in documents):
         return None if _SECTION.fullmatch(text.strip()) else "JSON"
     if any(at(top, key, part) for key in top for part in ("hosts", "children", "vars")):
@@ -250,7 +265,8 @@ def _is_compose(top: dict[Any, Any]) -> bool:
     )
 
 
-def _of_lines(lines: list[str], text: str, source: str) -> Form | str:
+def _of_lines(lines: list[str], text: str, source: str) -> _Found:
+    """Return the form of a file without nesting: properties, variables, or something else."""
     variables = [line for line in lines if _KAFKA_VARIABLE.match(line)]
     if any("SPRING_KAFKA_" in line for line in variables):
         return Form.SPRING
@@ -261,12 +277,7 @@ def _of_lines(lines: list[str], text: str, source: str) -> Form | str:
     is_a_node = "process.roles" in names or {"zookeeper.connect", "broker.id"} <= set(names)
     if not is_a_node:
         if variables:
-            is_script = any(
-                re.search(r"\bdocker |\.sh\b|^(?:if|fi|for|exec|set|cd)\b", line)
-                for line in lines
-                if not _VARIABLE.fullmatch(line)
-            )
-            return "a shell script" if is_script else Form.ENVIRONMENT
+            return "a shell script" if any(map(_is_shell_command, lines)) else Form.ENVIRONMENT
         if any(_SECTION.fullmatch(line) for line in lines):
             return "an INI file or an Ansible inventory"
         if any(map(spring.is_springs, names)):
@@ -281,15 +292,22 @@ def _of_lines(lines: list[str], text: str, source: str) -> Form | str:
         return form
     if all(_VARIABLE.fullmatch(line) for line in lines) and all("=" in line for line in lines):
         return Form.ENVIRONMENT
-    meant = next(((name, near) for name in names[:20] if (near := likely_intended_name(name[:100], "broker"))), None)
-    return "a text without any Kafka setting" + (f" (did you mean {meant[1]} for {meant[0]}?)" if meant else "")
+    for name in names[:_MOST_GUESSES]:
+        if intended := likely_intended_name(name[:_LONGEST_NAME], "broker"):
+            return f"a text without any Kafka setting (did you mean {intended} for {name}?)"
+    return "a text without any Kafka setting"
+
+
+def _is_shell_command(line: str) -> bool:
+    return not _VARIABLE.fullmatch(line) and bool(re.search(r"\bdocker |\.sh\b|^(?:if|fi|for|exec|set|cd)\b", line))
 
 
 def _is_setting(line: str) -> bool:
+    """Whether a line is `name=value`, `name: value`, or `dotted.name value`."""
     return bool(re.match(r"\s*[\w.\[\]-]+\s*[=:]|\s*\w+\.[\w.]+\s+\S+\s*$", line))
 
 
-def _of_names(names: set[str], is_a_node: bool) -> Form | str | None:
+def _of_names(names: set[str], is_a_node: bool) -> _Found | None:
     """Return the form that these property names indicate, or None if they indicate none."""
     of_clients = known_names("producer") | known_names("consumer") | known_names("admin") | librdkafka.OWN_NAMES
     of_clients |= {name for name in names if name.startswith("config.providers")}

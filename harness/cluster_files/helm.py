@@ -13,11 +13,11 @@ The file's keys show which chart it is for. Values may be under `kafka:`; later 
 charts are refused.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import reduce
 from itertools import product
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.harness.cluster_files.description import (
     ASSUMED_ZONES,
@@ -99,7 +99,23 @@ _COMMON_KEYS = (
 )
 #: Keys with which other charts count their nodes or configure them. This chart would ignore them.
 _FOREIGN_KEYS = ("replicas", "brokers", "imageTag", "env", "environment", "serverProperties", "statefulset", "cluster")
-_Members = list[tuple[int, str, Sequence[Property]]]
+#: Values of the chart that are named like a broker's setting, and do take effect.
+_KNOWN_VALUES = ("authorizerClassName", "superUsers", "allowEveryoneIfNoAclFound", "interBrokerProtocolVersion")
+#: The defaults of chart 24 and newer for each group of nodes.
+_DEFAULT_COUNT = {"controller": 3, "broker": 0}
+_DEFAULT_FIRST_ID = {"controller": 0, "broker": 100}
+_ASSUMED_ZOOKEEPERS = 3
+
+
+class _Member(NamedTuple):
+    """One node that the chart starts.
+
+    roles: as in process.roles; empty in ZooKeeper mode.
+    """
+
+    node_id: int
+    roles: str
+    settings: Sequence[Property]
 
 
 def _values(top: Any) -> Any:
@@ -137,39 +153,14 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
     description = Description(
         is_whole=True, platform=Platform.KUBERNETES, release=release_in(text_at(values, "image", "tag") or "")
     )
-    for group in (values, at(values, "controller"), at(values, "broker")):
-        if (name := text_at(group, "existingConfigmap")) is not None:
-            raise PropertyError(f"{name.origin}: the settings are in a ConfigMap; give its server.properties instead")
-        for key in ("existingSecretConfig", "extraEnvVarsCM", "extraEnvVarsSecret"):
-            if (name := text_at(group, key)) is not None:
-                description.notes.append(f"{name.origin}: {key} is assumed to hold no setting that matters here")
-    is_new = (
-        any(key in values for key in ("controller", "broker", "sasl", *_OVERRIDES))
-        or bool(mapping_at(values, "listeners"))
-        or not any(key in values for key in ("replicaCount", *_OLD_VALUES))
-    )
-    members = (_new_layout if is_new else _old_layout)(values, source, description)
-    if not any(roles != "controller" for _, roles, _ in members):
+    _check_outside_settings(values, description.notes)
+    is_new = _is_for_new_chart(values)
+    members = _new_layout(values, source, description) if is_new else _old_layout(values, source, description)
+    if all(member.roles == "controller" for member in members):
         raise PropertyError(f"{source}: these values give no broker; set broker.replicaCount")
     description.nodes = counted_nodes(source, members)
-    if not members[0][1]:
-        servers = [host for entry in list_at(values, "externalZookeeper", "servers") for host in str(entry).split(",")]
-        is_external = flag_at(values, "zookeeper", "enabled") is False or (is_new and servers)
-        if is_external and len(servers) < 2:
-            description.notes.append(
-                f"{source}: the size of the external ZooKeeper ensemble is not here; 3 servers are assumed"
-            )
-        description.zookeepers = (
-            (len(servers) if len(servers) > 1 else 3)
-            if is_external
-            else (count_at(values, "zookeeper", "replicaCount", low=1) or 1)
-        )
-        if not is_external:
-            own = at(values, "zookeeper")
-            _add_site(
-                Site("zookeeper", origin_at(own, source), description.zookeepers, is_voter=True), own, [], description
-            )
-            description.note_managed("the chart", FactName.ENSEMBLE)
+    if not members[0].roles:
+        _add_zookeeper(values, source, is_new, description)
     if text_at(values, "brokerRackAssignment") or flag_at(values, "brokerRackAwareness", "enabled"):
         spread_over_zones(description, ASSUMED_ZONES, source)
         description.notes.append(
@@ -182,8 +173,45 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
     return description
 
 
+def _check_outside_settings(values: Any, notes: list[str]) -> None:
+    """Refuse values whose settings are all in a ConfigMap, and note other sources that cannot be read."""
+    for group in (values, at(values, "controller"), at(values, "broker")):
+        if (name := text_at(group, "existingConfigmap")) is not None:
+            raise PropertyError(f"{name.origin}: the settings are in a ConfigMap; give its server.properties instead")
+        for key in ("existingSecretConfig", "extraEnvVarsCM", "extraEnvVarsSecret"):
+            if (name := text_at(group, key)) is not None:
+                notes.append(f"{name.origin}: {key} is assumed to hold no setting that matters here")
+
+
+def _is_for_new_chart(values: Any) -> bool:
+    """Whether the values are for chart 24 or newer. They are, unless only keys of the old chart occur."""
+    if values.keys() & {"controller", "broker", "sasl", *_OVERRIDES} or mapping_at(values, "listeners"):
+        return True
+    return not values.keys() & {"replicaCount", *_OLD_VALUES}
+
+
+def _add_zookeeper(values: Any, source: str, is_new: bool, description: Description) -> None:
+    """Add the ensemble: the chart's own, or an external one."""
+    servers = [host for entry in list_at(values, "externalZookeeper", "servers") for host in str(entry).split(",")]
+    is_external = flag_at(values, "zookeeper", "enabled") is False or (is_new and servers)
+    if not is_external:
+        own = at(values, "zookeeper")
+        description.zookeepers = count_at(values, "zookeeper", "replicaCount", low=1) or 1
+        site = Site("zookeeper", origin_at(own, source), description.zookeepers, is_voter=True)
+        _add_site(site, own, [], description)
+        description.note_managed("the chart", FactName.ENSEMBLE)
+    elif len(servers) > 1:
+        description.zookeepers = len(servers)
+    else:  # one address may be that of a service with several servers
+        description.zookeepers = _ASSUMED_ZOOKEEPERS
+        description.notes.append(
+            f"{source}: the size of the external ZooKeeper ensemble is not here; "
+            f"{_ASSUMED_ZOOKEEPERS} servers are assumed"
+        )
+
+
 def _add_site(site: Site, values: Any, settings: Sequence[Property], description: Description) -> None:
-    """Add the storage and the placement of the nodes that this part of the values describes."""
+    """Add a site, which is a set of pods with the same storage and placement, from its part of the values."""
     chart = "zookeeper" if site.name == "zookeeper" else "kafka"
     storage = chart_storage(FactName.STORAGE if chart == "kafka" else FactName.ZOOKEEPER_STORAGE, values)
     volumes = {
@@ -215,20 +243,21 @@ def _has_zookeeper(values: Any) -> bool:
     return bool(flag_at(values, "zookeeper", "enabled") or list_at(values, "externalZookeeper", "servers"))
 
 
-def _old_layout(values: Any, source: str, description: Description) -> _Members:
+def _old_settings(values: Any) -> Iterator[Property]:
+    for key, (name, default) in _OLD_VALUES.items():
+        text = text_at(values, key)
+        if text is None:
+            yield Property(name, default, _CHART)
+        else:
+            # The chart writes large numbers as _10000, to keep Helm from making floats of them.
+            yield Property(name, kafka_value(name, text.strip().lstrip("_")), text.origin)
+
+
+def _old_layout(values: Any, source: str, description: Description) -> list[_Member]:
     notes = description.notes
     notes.append(f"{source}: read as values of Bitnami's chart 23 or older, with its defaults for the rest")
-    settings = _properties(at(values, "config"))
-    if not settings:  # a custom config file replaces all variables
-        for key, (name, default) in _OLD_VALUES.items():
-            text = text_at(values, key)
-            # The chart writes large numbers as _10000, to keep Helm from making floats of them.
-            settings.append(
-                Property(name, default, _CHART)
-                if text is None
-                else Property(name, kafka_value(name, text.strip().lstrip("_")), text.origin)
-            )
-        settings += _environment(values)
+    # A custom config file replaces all variables.
+    settings = _properties(at(values, "config")) or [*_old_settings(values), *_environment(values)]
     is_kraft = flag_at(values, "kraft", "enabled")
     if is_kraft is None:
         is_kraft = flag_at(values, "zookeeper", "enabled") is False and not _has_zookeeper(values)
@@ -244,53 +273,65 @@ def _old_layout(values: Any, source: str, description: Description) -> _Members:
         named = replace(top, names=tuple((name, key) for key, (name, _) in _OLD_VALUES.items()))
     size = None if is_kraft else stated(values, "replicaCount")
     description.groups.append(NodeGroup(site.origin, settings, slot, size=size, named_slot=named))
-    return [(first + index, "broker,controller" if is_kraft else "", settings) for index in range(count)]
+    return [_Member(first + index, "broker,controller" if is_kraft else "", settings) for index in range(count)]
 
 
-def _new_layout(values: Any, source: str, description: Description) -> _Members:
+def _new_layout(values: Any, source: str, description: Description) -> list[_Member]:
     notes = description.notes
     notes.append(f"{source}: read as values of Bitnami's chart 24 or newer, with its defaults for the rest")
-    is_kraft = flag_at(values, "kraft", "enabled") is not False and not flag_at(
+    is_on_zookeeper = flag_at(values, "kraft", "enabled") is False or flag_at(
         values, "broker", "zookeeperMigrationMode"
     )
-    roles = {
-        "controller": "controller" if flag_at(values, "controller", "controllerOnly") else "broker,controller",
-        "broker": "broker" if is_kraft else "",
-    }
-    members: _Members = []
-    for group, default_count, default_first in (("controller", 3, 0), ("broker", 0, 100))[0 if is_kraft else 1 :]:
-        own = mapping_at(values, group)
-        variables = [*_environment(values), *_environment(own)]
-        if variables:
-            notes.append(
-                f"{variables[0].origin}: extraEnvVars are applied; images from 2023 ignore them with chart 24 and newer"
-            )
-        settings = [
-            *(_properties(at(own, "config")) or _properties(at(values, "config"))),
-            *(item for key in _OVERRIDES for part in (values, own) for item in _properties(at(part, key))),
-            *variables,
-        ]
-        count, first = count_at(own, "replicaCount"), count_at(own, "minId", high=2**30)
-        count = default_count if count is None else count
-        site = Site(
-            group, origin_at(own, source), count, is_broker=roles[group] != "controller", is_voter=group == "controller"
+    controller_roles = "controller" if flag_at(values, "controller", "controllerOnly") else "broker,controller"
+    if is_on_zookeeper:
+        return _add_group(values, "broker", "", source, description)
+    controllers = _add_group(values, "controller", controller_roles, source, description)
+    brokers = _add_group(values, "broker", "broker", source, description)
+    if controllers:
+        return controllers + brokers
+    if not _has_zookeeper(values):
+        raise PropertyError(f"{source}: these values give no controller; set controller.replicaCount")
+    return [broker._replace(roles="") for broker in brokers]
+
+
+def _add_group(values: Any, group: str, roles: str, source: str, description: Description) -> list[_Member]:
+    """Add the nodes under the key `controller` or `broker`, and return them."""
+    own = mapping_at(values, group)
+    settings = _group_settings(values, own, description.notes)
+    count = count_at(own, "replicaCount")
+    if count is None:
+        count = _DEFAULT_COUNT[group]
+    first_id = count_at(own, "minId", high=2**30)
+    if first_id is None:
+        first_id = _DEFAULT_FIRST_ID[group]
+    if not count:
+        return []
+    site = Site(group, origin_at(own, source), count, is_broker=roles != "controller", is_voter=group == "controller")
+    _add_site(site, own, settings, description)
+    slot = _slot(values, own, description.release)
+    size = None if site.is_voter else stated(own, "replicaCount")
+    description.groups.append(NodeGroup(site.origin, settings, slot, site.is_broker, size))
+    return [_Member(first_id + index, roles, settings) for index in range(count)]
+
+
+def _group_settings(values: Any, own: Any, notes: list[str]) -> list[Property]:
+    """Return the settings of a group from the common values and its own, those that win last."""
+    variables = _environment(values) + _environment(own)
+    if variables:
+        notes.append(
+            f"{variables[0].origin}: extraEnvVars are applied; images from 2023 ignore them with chart 24 and newer"
         )
-        if count:
-            _add_site(site, own, settings, description)
-            slot, size = _slot(values, own, description.release), None if site.is_voter else stated(own, "replicaCount")
-            description.groups.append(NodeGroup(site.origin, settings, slot, site.is_broker, size))
-        members += [
-            ((default_first if first is None else first) + index, roles[group], settings) for index in range(count)
-        ]
-    if is_kraft and not any("controller" in roles for _, roles, _ in members):
-        if not _has_zookeeper(values):
-            raise PropertyError(f"{source}: these values give no controller; set controller.replicaCount")
-        return [(node_id, "", settings) for node_id, _, settings in members]
-    return members
+    settings = _properties(at(own, "config")) or _properties(at(values, "config"))
+    for key in _OVERRIDES:
+        settings += _properties(at(values, key)) + _properties(at(own, key))
+    return settings + variables
 
 
 def _slot(values: Any, own: Any, release: str | None) -> Slot | None:
-    """Use a key that the values have already. Else the release shows the chart: 32 came with Kafka 4.0."""
+    """Return the slot: the place where a patch would add a setting.
+
+    That is a key which the values have already. Otherwise the release shows the chart: 32 came with Kafka 4.0.
+    """
     for key, part in product(("overrideConfiguration", "extraConfigYaml", "extraConfig"), (values, own)):
         if isinstance(at(part, key), dict):
             return yaml_slot(part, (key,), Syntax.MAP)
@@ -355,19 +396,15 @@ def _topic(topic: Any, values: Any, source: str) -> Topic:
 
 def _note_unread(values: Any, is_new: bool, notes: list[str]) -> None:
     """Name the values that look like settings and have no effect in this chart."""
-    squeezed = {name.replace(".", "") for name in server_fields()}
+    without_dots = {name.replace(".", "") for name in server_fields()}
     old = {"replicaCount", *_OLD_VALUES}
-    keys = [
-        key
-        for key in values
-        if (is_new or key not in old)
-        and (key in old or key == "configurationOverrides" or key.lower().replace(".", "") in squeezed)
-    ]
-    keys = [
-        key
-        for key in keys
-        if key not in ("authorizerClassName", "superUsers", "allowEveryoneIfNoAclFound", "interBrokerProtocolVersion")
-    ]
+
+    def is_ignored(key: str) -> bool:
+        if key in old:
+            return is_new
+        return key == "configurationOverrides" or key.lower().replace(".", "") in without_dots
+
+    keys = [key for key in values if is_ignored(key) and key not in _KNOWN_VALUES]
     if keys:
         place = "overrideConfiguration or extraConfig" if is_new else "extraEnvVars"
         notes.append(NoEffect(f"{keys[0].origin}: this chart ignores {', '.join(keys)}; settings belong in {place}"))

@@ -37,7 +37,9 @@ _UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _DURATION = re.compile(r"(?:pt?)?(\d{1,12})(ms|s|m|h|d)", re.ASCII | re.IGNORECASE)
 _PLACEHOLDER = re.compile(r"\$\{([^${}:]+)(?::([^${}]*))?\}")
 _ON_PROFILE = ("springconfigactivateonprofile", "springprofiles")
-_MOST_NESTED = 10
+#: Limits for placeholders that refer to themselves.
+_MOST_NESTED, _LONGEST_VALUE = 10, 1000
+_SUFFIXES = (".yaml", ".yml", ".properties")
 #: Canonical name -> the property as written in the file.
 _Document = dict[str, Property]
 
@@ -53,7 +55,7 @@ def _canonical(name: str) -> str:
 
 
 def read_spring(path: Path, scope: str, profiles: Sequence[str], notes: list[str]) -> tuple[list[Property], list[str]]:
-    """(the properties of the application's producers or consumers under Kafka's names, the names that are not used).
+    """Return the properties of the application's producers or consumers under Kafka's names, and the unused names.
 
     scope: "producer" or "consumer".
     profiles: the active ones; if empty, those of spring.profiles.active.
@@ -71,36 +73,51 @@ def read_spring(path: Path, scope: str, profiles: Sequence[str], notes: list[str
             f"{path}: a Spring configuration without spring.kafka settings for the active profiles; "
             "give the file that has them, or --spring-profile"
         )
-    layers: tuple[list[Property], ...] = ([], [], [])
+    properties, unused = _client_properties(settings, scope, notes)
+    if scope == "producer" and all(item.name != "acks" for item in properties):
+        _refuse_misplaced_acks(settings)
+    return properties, unused
+
+
+def _client_properties(settings: _Document, scope: str, notes: list[str]) -> tuple[list[Property], list[str]]:
+    """Return the properties that matter, those that win last, and the names of the others."""
+    of_all_clients: list[Property] = []
+    springs_own: list[Property] = []
+    of_this_client: list[Property] = []
     unused = []
+    passed_through = rf"spring[._]kafka[._](?P<scope>{scope}[._])?properties[._]?\[?(?P<name>.+?)\]?"
+    prefix = f"springkafka{scope}"
     for canonical, item in settings.items():
-        passed = re.fullmatch(rf"spring[._]kafka[._]({scope}[._])?properties[._]?\[?(.+?)\]?", item.name, re.IGNORECASE)
-        own = canonical.removeprefix(f"springkafka{scope}")
-        if passed:
-            name = passed[2].lower().replace("_", ".") if passed[2].isupper() else passed[2]
-            layer = layers[2 if passed[1] else 0]
-        elif own in _NAMES and own != canonical:
-            name, layer = _NAMES[own], layers[1]
+        short_name = canonical.removeprefix(prefix)
+        if passed := re.fullmatch(passed_through, item.name, re.IGNORECASE):
+            name = passed["name"]
+            if name.isupper():  # an environment variable
+                name = name.lower().replace("_", ".")
+            layer = of_this_client if passed["scope"] else of_all_clients
+        elif not canonical.startswith(prefix):
+            continue
+        elif short_name in _NAMES:
+            name, layer = _NAMES[short_name], springs_own
         else:
-            if own != canonical:
-                unused.append(item.name)
-                _note_ignored(item, own, scope, notes)
+            unused.append(item.name)
+            _note_ignored(item, short_name, scope, notes)
             continue
         if name in _MATTER:
             layer.append(Property(name, _value(name, _resolved(item, settings, notes)), item.origin))
         else:
             unused.append(name)
-    properties = [item for layer in layers for item in layer]
-    if scope == "producer" and all(one.name != "acks" for one in properties):
-        for item in settings.values():
-            if re.search(r"[._-]acks$", item.name, re.IGNORECASE) and not re.search(
-                "consumer|streams|admin", item.name
-            ):
-                raise PropertyError(
-                    f"{item.origin}: {item.name}: Spring does not hand this to its producers; if your code "
-                    "does, write it as spring.kafka.producer.acks"
-                )
-    return properties, unused
+    return of_all_clients + springs_own + of_this_client, unused
+
+
+def _refuse_misplaced_acks(settings: _Document) -> None:
+    """The application's code may read such a setting, and then Kafka's default would be the wrong assumption."""
+    for item in settings.values():
+        is_of_other_client = re.search("consumer|streams|admin", item.name)
+        if re.search(r"[._-]acks$", item.name, re.IGNORECASE) and not is_of_other_client:
+            raise PropertyError(
+                f"{item.origin}: {item.name}: Spring does not hand this to its producers; if your code "
+                "does, write it as spring.kafka.producer.acks"
+            )
 
 
 def _note_ignored(item: Property, own: str, scope: str, notes: list[str]) -> None:
@@ -122,47 +139,34 @@ def _resolved(item: Property, settings: _Document, notes: list[str]) -> str:
     """The value with placeholders filled in, from the files or by their defaults."""
 
     def value(match: re.Match[str]) -> str:
-        other = settings.get(_canonical(match[1]))
-        if other is None and match[2] is None:
-            if "transaction" in item.name.lower():  # any text will do
-                return match[1]
-            raise PropertyError(
-                f"{item.origin}: {item.name} needs {match[1]}, which is not in the file; write the value in its place"
-            )
-        if other is None:
-            notes.append(f"{item.origin}: {match[1]} is assumed not to be set, so its default applies")
-        return match[2] if other is None else other.value
+        name, default = match.groups()
+        if _canonical(name) in settings:
+            return settings[_canonical(name)].value
+        if default is not None:
+            notes.append(f"{item.origin}: {name} is assumed not to be set, so its default applies")
+            return default
+        if "transaction" in item.name.lower():  # any text will do for a transactional id
+            return name
+        raise PropertyError(
+            f"{item.origin}: {item.name} needs {name}, which is not in the file; write the value in its place"
+        )
 
     text = item.value
     for _ in range(_MOST_NESTED):
-        text = _PLACEHOLDER.sub(value, text[:1000])
+        text = _PLACEHOLDER.sub(value, text[:_LONGEST_VALUE])
     return text
 
 
 def _active(path: Path, given: Sequence[str], notes: list[str]) -> _Document:
     """The settings of the active profiles, with those of the files application-PROFILE.* beside this one."""
     documents = _documents(path)
-    common = {name: item for document in documents if _condition(document) is None for name, item in document.items()}
-    named = common.get("springprofilesactive")
-    profiles = [
-        name.strip()
-        for text in given or ([_resolved(named, common, notes)] if named else ["default"])
-        for name in text.split(",")
-    ]
-    beside = [
-        file
-        for profile in profiles
-        for suffix in (".yaml", ".yml", ".properties")
-        if (file := path.parent / f"{path.stem}-{profile}{suffix}").is_file()
-    ]
-    documents += [document for file in beside for document in _documents(file)]
-    conditions = [condition for document in documents if (condition := _condition(document)) is not None]
+    listed = ",".join(given) if given else _named_profiles(documents, notes)
+    profiles = [name.strip() for name in listed.split(",")]
+    beside = [file for profile in profiles for file in _profile_files(path, profile)]
+    for file in beside:
+        documents += _documents(file)
     if given:
-        for profile in profiles:
-            if not any(profile in re.findall(r"[\w.-]+", condition.value) for condition in conditions) and not any(
-                file.stem == f"{path.stem}-{profile}" for file in beside
-            ):
-                raise PropertyError(f"--spring-profile {profile}: {path} has no document for it, and no file beside it")
+        _require_profiles(path, profiles, documents)
     settings: _Document = {}
     skipped = []
     for document in documents:
@@ -174,7 +178,7 @@ def _active(path: Path, given: Sequence[str], notes: list[str]) -> _Document:
     skipped += [
         file.stem.removeprefix(f"{path.stem}-")
         for file in sorted(path.parent.glob(f"{path.stem}-*"))
-        if file.suffix in (".yaml", ".yml", ".properties") and file not in beside
+        if file.suffix in _SUFFIXES and file not in beside
     ]
     if skipped or beside:
         notes.append(
@@ -184,7 +188,32 @@ def _active(path: Path, given: Sequence[str], notes: list[str]) -> _Document:
     return settings
 
 
+def _named_profiles(documents: Sequence[_Document], notes: list[str]) -> str:
+    """Return the value of spring.profiles.active."""
+    common: _Document = {}
+    for document in documents:
+        if _condition(document) is None:
+            common |= document
+    named = common.get("springprofilesactive")
+    return _resolved(named, common, notes) if named else "default"
+
+
+def _profile_files(path: Path, profile: str) -> list[Path]:
+    possible = (path.parent / f"{path.stem}-{profile}{suffix}" for suffix in _SUFFIXES)
+    return [file for file in possible if file.is_file()]
+
+
+def _require_profiles(path: Path, profiles: Sequence[str], documents: Sequence[_Document]) -> None:
+    """Refuse a profile that nothing mentions, because it is probably misspelt."""
+    conditions = filter(None, map(_condition, documents))
+    mentioned = {name for condition in conditions for name in re.findall(r"[\w.-]+", condition.value)}
+    for profile in profiles:
+        if profile not in mentioned and not _profile_files(path, profile):
+            raise PropertyError(f"--spring-profile {profile}: {path} has no document for it, and no file beside it")
+
+
 def _condition(document: _Document) -> Property | None:
+    """Return the setting that limits a document to some profiles."""
     return next((document[name] for name in _ON_PROFILE if name in document), None)
 
 
@@ -195,28 +224,33 @@ def _holds(condition: Property, profiles: Sequence[str]) -> bool:
             f"{condition.origin}: profile expressions with parentheses are not read; give the settings "
             "of the active profile in a file of their own"
         )
-    return any(
-        all((term.strip(" !") in profiles) != term.strip().startswith("!") for term in choice.split("&"))
-        for choice in re.split(r"[,|]", condition.value)
-    )
+
+    def is_true(term: str) -> bool:
+        is_active = term.strip(" !") in profiles
+        return not is_active if term.strip().startswith("!") else is_active
+
+    return any(all(map(is_true, choice.split("&"))) for choice in re.split(r"[,|]", condition.value))
 
 
 def _documents(path: Path) -> list[_Document]:
     text, source = read_text(path).replace("\r\n", "\n"), str(path)
-    is_properties = re.search(r"^[ \t]*(?:export )?spring[._][^\s:=]+\s*=", text, re.IGNORECASE | re.MULTILINE)
-    if not is_properties and (path.suffix != ".properties" or re.search(r"^spring: *$", text, re.MULTILINE)):
+    has_assignment = re.search(r"^[ \t]*(?:export )?spring[._][^\s:=]+\s*=", text, re.IGNORECASE | re.MULTILINE)
+    may_be_yaml = path.suffix != ".properties" or re.search(r"^spring: *$", text, re.MULTILINE)
+    if may_be_yaml and not has_assignment:
         listed = [list(_flattened(document, "")) for document in yaml_documents(text, source)]
     else:
-        listed, lines = [], 0
-        for part in re.split(r"^[#!]---[ \t]*$", re.sub(r"(?m)^export ", "", text), flags=re.MULTILINE):
-            listed.append(
-                [
-                    Property(item.name, unquoted(item.value), item.origin)
-                    for item in parse_properties("\n" * lines + part, source)
-                ]
-            )
-            lines += part.count("\n")
+        listed = list(_properties_documents(text, source))
     return [{_canonical(item.name): item for item in properties} for properties in listed]
+
+
+def _properties_documents(text: str, source: str) -> Iterator[list[Property]]:
+    """Yield the parts of a properties or environment file, which lines `#---` separate."""
+    text = re.sub(r"(?m)^export ", "", text)
+    earlier_lines = 0
+    for part in re.split(r"(?m)^[#!]---[ \t]*$", text):
+        properties = parse_properties("\n" * earlier_lines + part, source)  # the padding keeps the line numbers right
+        yield [Property(item.name, unquoted(item.value), item.origin) for item in properties]
+        earlier_lines += part.count("\n")
 
 
 def _flattened(value: Any, prefix: str) -> Iterator[Property]:

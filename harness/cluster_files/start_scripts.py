@@ -20,6 +20,7 @@ _VALUE = r"""("[^"\n]*"|'[^'\n]*'|[^\s;&|"'\\]*)"""
 _VARIABLE = re.compile(rf"(?<![\w${{])([A-Z][A-Z0-9_]*)={_VALUE}", re.ASCII)
 #: After --override or echo, or in a here-document.
 _SETTING = re.compile(rf"(?<![\w./^|-])([a-z][a-z.]*\.[a-z]+) ?= ?{_VALUE}", re.ASCII)
+#: $NAME, ${NAME} or ${NAME:-default}
 _SHELL_VARIABLE = re.compile(r"\$(?:(\w+)|\{(\w+)(?::?-([^}$]*))?\})", re.ASCII)
 _DECIDING = re.compile("|".join(re.escape(name) for rule in RULES for name in rule.names))
 #: Kafka's tools take settings of topics and clients, which have the same names.
@@ -55,18 +56,24 @@ def script_settings(scripts: Sequence[Text], variables: Sequence[Property]) -> t
 
 
 def _lines(scripts: Sequence[Text]) -> Iterator[tuple[str, str]]:
+    """Yield each line with its file and number, without comments and without calls of Kafka's tools."""
     for script in scripts:
-        # A block begins in the line after its key.
-        for number, line in enumerate(script.split("\n"), script.line + (1 if "\n" in script else 0)):
-            for command in re.split(r"&&|;", COMMENT.sub("", line)) if _OF_A_TOOL.search(line) else [line]:
+        first_number = script.line + 1 if "\n" in script else script.line  # a YAML block begins below its key
+        for number, line in enumerate(script.split("\n"), first_number):
+            commands = re.split(r"&&|;", COMMENT.sub("", line)) if _OF_A_TOOL.search(line) else [line]
+            for command in commands:
                 if not _OF_A_TOOL.search(command):
                     yield COMMENT.sub("", command), f"{script.source} line {number}"
 
 
 def _plain(value: str, known: Mapping[str, Property]) -> str:
+    """Fill in the known variables. From the first part that the shell would compute, the value is HIDDEN."""
+
     def replaced(match: re.Match[str]) -> str:
-        name = match[1] or match[2]
-        return known[name].value if name in known else HIDDEN if match[3] is None else match[3]
+        bare_name, braced_name, default = match.groups()
+        if variable := known.get(bare_name or braced_name):
+            return variable.value
+        return HIDDEN if default is None else default
 
     text = _SHELL_VARIABLE.sub(replaced, unquoted(value))
     computed = re.search(r"[$`]", text)
@@ -74,6 +81,7 @@ def _plain(value: str, known: Mapping[str, Property]) -> str:
 
 
 def _agreed(items: Iterable[Property]) -> list[Property]:
+    """Return one property for each name. Its value is HIDDEN unless all assignments agree."""
     found: dict[str, Property] = {}
     for item in items:
         if found.setdefault(item.name, item).value != item.value:

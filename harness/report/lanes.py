@@ -5,7 +5,7 @@ A lane is one row of the HTML report's timeline, and a span is a stretch of it i
 """
 
 from functools import partial
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import Any
 
 from fencepost.checkers.state.roles import LEADER, Node, Replicas
@@ -96,18 +96,14 @@ def _partition_lane(past: Past, key: str) -> dict[str, Any]:
         for node in brokers
         for from_us, to_us, role in past.replicas(key).spans(partial(_replica_role, node), past.end_us)
     ]
-    marks: list[ev.LeaderStart | ev.HighWatermark] = [
-        *past.all(ev.LeaderStart, key=key),
-        *(one for one in past.all(ev.HighWatermark, key=key) if one.role == LEADER),
-    ]
-    cuts = [cut for cut in past.all(ev.LogTruncate, key=key) if cut.end_offset < cut.old_end_offset]
+    truncations = [one for one in past.all(ev.LogTruncate, key=key) if one.end_offset < one.old_end_offset]
     return {
         "key": key,
         "replicas": list(brokers),
         "roles": sorted(roles),
         "isr": _changes(isrs),
-        "watermarks": _thinned(_changes([[mark.time_us, mark.high_watermark] for mark in sorted(marks)]), past.end_us),
-        "truncations": [[cut.time_us, cut.node, cut.end_offset, cut.old_end_offset] for cut in cuts],
+        "watermarks": _watermarks(past, key),
+        "truncations": [[one.time_us, one.node, one.end_offset, one.old_end_offset] for one in truncations],
     }
 
 
@@ -121,11 +117,21 @@ def _changes(steps: list[list[Any]]) -> list[list[Any]]:
     return [next(same) for _, same in groupby(steps, lambda step: step[1])]
 
 
+def _watermarks(past: Past, key: str) -> list[list[int]]:
+    """Return the curve of the leader's high watermark."""
+    marks: list[ev.LeaderStart | ev.HighWatermark] = list(past.all(ev.LeaderStart, key=key))
+    marks += [mark for mark in past.all(ev.HighWatermark, key=key) if mark.role == LEADER]
+    return _thinned(_changes([[mark.time_us, mark.high_watermark] for mark in sorted(marks)]), past.end_us)
+
+
 def _thinned(steps: list[list[int]], end_us: int) -> list[list[int]]:
-    """Drop rising steps that are too close together to see. Keep every decrease."""
-    kept: list[list[int]] = []
-    for place, step in enumerate(steps):
-        falls = place + 1 < len(steps) and steps[place + 1][1] < step[1]
-        if not kept or falls or step[1] < kept[-1][1] or (step[0] - kept[-1][0]) * _STEPS > end_us:
-            kept.append(step)
-    return kept if not steps or kept[-1] is steps[-1] else [*kept, steps[-1]]
+    """Drop rising steps that are too close together to see. Keep the first, the last, and both ends of a decrease."""
+    if len(steps) <= 2:
+        return steps
+    kept = [steps[0]]
+    for (time_us, offset), (_, next_offset) in pairwise(steps[1:]):
+        kept_us, kept_offset = kept[-1]
+        is_visible = (time_us - kept_us) * _STEPS > end_us
+        if is_visible or next_offset < offset or offset < kept_offset:
+            kept.append([time_us, offset])
+    return [*kept, steps[-1]]

@@ -29,24 +29,31 @@ def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bo
     ]
     if not all(node["running"] and not node["paused"] for node in nodes):
         return False
-    brokers = [node["broker"] for node in nodes if "broker" in node]
+
+    def parts(name: str) -> list[dict[str, Any]]:
+        return [node[name] for node in nodes if name in node]
+
+    brokers, zookeepers = parts("broker"), parts("zookeeper")
+    voters = [replica for replica in parts("raft") if replica.get("voter")]
     return (
-        _has_leader([node["raft"] for node in nodes if node.get("raft", {}).get("voter")])
-        and _has_leader(
-            [
-                {**node["zookeeper"], "epoch": node["zookeeper"]["current_epoch"]}
-                for node in nodes
-                if "zookeeper" in node
-            ]
-        )
-        and _knows_sessions([node["zookeeper"] for node in nodes if "zookeeper" in node], brokers)
-        and _has_idle_controller([node["controller"] for node in nodes if "controller" in node])
-        and all(broker["state"] == "RUNNING" and not broker.get("fenced") for broker in brokers)
+        _has_leader(voters, "epoch")
+        and _has_leader(zookeepers, "current_epoch")
+        and _knows_sessions(zookeepers, brokers)
+        and _has_idle_controller(parts("controller"))
+        and all(map(_is_serving, brokers))
         and _have_same_metadata(brokers)
         and _are_in_sync(brokers, outside)
-        and all(group["state"] in _SETTLED for broker in brokers for group in broker["groups"].values())
-        and not any(_is_unfinished(one) for broker in brokers for one in broker.get("transactions", {}).values())
+        and all(map(_has_idle_coordinators, brokers))
     )
+
+
+def _is_serving(broker: Mapping[str, Any]) -> bool:
+    return broker["state"] == "RUNNING" and not broker.get("fenced")
+
+
+def _has_idle_coordinators(broker: Mapping[str, Any]) -> bool:
+    is_rebalancing = any(group["state"] not in _SETTLED for group in broker["groups"].values())
+    return not is_rebalancing and not any(map(_is_unfinished, broker.get("transactions", {}).values()))
 
 
 def _knows_sessions(zookeepers: Collection[Mapping[str, Any]], brokers: Collection[Mapping[str, Any]]) -> bool:
@@ -69,23 +76,28 @@ def have_converged(members: Collection[ListeningMember], state: Mapping[str, Any
     }
     for name in {member.group for member in members}:
         own = [member for member in members if member.group == name]
-        topics = {topic for member in own for topic in member.topics}
-        owned = sorted(partition_name(partition) for member in own for partition in member.assignment)
-        if (
-            not all(member.joined for member in own)
-            or name not in groups
-            or sorted(groups[name]["members"]) != sorted(member.member_id for member in own)
-            or owned != sorted(one for one in partitions if topic_of(one) in topics)
-        ):
+        if name not in groups or not _are_the_members(own, groups[name]) or not _own_each_once(own, partitions):
             return False
     return True
 
 
-def _has_leader(servers: Collection[dict[str, Any]]) -> bool:
+def _are_the_members(consumers: Collection[ListeningMember], group: Mapping[str, Any]) -> bool:
+    if not all(consumer.joined for consumer in consumers):
+        return False
+    return sorted(group["members"]) == sorted(consumer.member_id for consumer in consumers)
+
+
+def _own_each_once(consumers: Collection[ListeningMember], partitions: Collection[str]) -> bool:
+    topics = {topic for consumer in consumers for topic in consumer.topics}
+    owned = [partition_name(partition) for consumer in consumers for partition in consumer.assignment]
+    return sorted(owned) == sorted(partition for partition in partitions if topic_of(partition) in topics)
+
+
+def _has_leader(servers: Collection[dict[str, Any]], epoch_field: str) -> bool:
     """Return whether one server leads and all others follow in its epoch. True if there are no servers."""
     states = sorted(server["state"] for server in servers)
     return not servers or (
-        len({server["epoch"] for server in servers}) == 1
+        len({server[epoch_field] for server in servers}) == 1
         and states.count("leader") + states.count("leading") == 1
         and states.count("follower") + states.count("following") == len(states) - 1
     )
@@ -111,9 +123,12 @@ def _are_in_sync(brokers: Collection[dict[str, Any]], outside: Collection[int]) 
     leaders: dict[tuple[str, str], int] = {}
     for broker in brokers:
         for name, partition in broker["partitions"].items():
-            leads = partition["role"] == "leader"
-            leaders[name, partition["topic_id"]] = leaders.get((name, partition["topic_id"]), 0) + leads
-            if leads and (
+            identity = name, partition["topic_id"]
+            leaders.setdefault(identity, 0)
+            if partition["role"] != "leader":
+                continue
+            leaders[identity] += 1
+            if (
                 sorted(partition["isr"]) != sorted(set(partition["replicas"]).difference(outside))
                 or len(partition["maximal_isr"]) != len(partition["isr"])
                 or partition["high_watermark"] != partition["log_end_offset"]

@@ -32,12 +32,7 @@ _AT_STEPS = {"here": "that broker", "peer": "that instance"}
 def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> str:
     """Describe a fault without its time: "cut-roles of the leader of orders-0 for 5.301 s (others: brokers)"."""
     # The names that the nemesis generates mean nothing to a reader.
-    names = {
-        other["name"]: f"the node of {other['kind']} "
-        + (f"at {rounded_duration(other['at_us'])}" if "at_us" in other else f"at {other['at_point']['point']}")
-        for other in schedule
-        if "name" in other
-    }
+    names = {other["name"]: _node_of(other) for other in schedule if "name" in other}
     words = str(fault["kind"])
     if fault.get("target"):
         is_of_step = is_of_application(fault.get("at_point", {}).get("point", ""))
@@ -49,27 +44,42 @@ def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[s
         words += f" for {rounded_duration(fault['duration_us'])}"
     if "until" in fault:
         words += f" or until {fault['until']['point']}"
-    details = [
-        f"{name.removesuffix('_us').replace('_', ' ')}: "
-        + (
-            _target_words(value, names)
-            if name == "other"
-            else rounded_duration(value)
-            if name.endswith("_us")
-            else str(value)
-        )
-        for name in FIELDS
-        if name != "remains" and (value := fault.get(name)) is not None
-    ]
-    return f"{words} ({', '.join(details)})" if details else words
+    given = [field for field in FIELDS if field != "remains" and fault.get(field) is not None]
+    details = ", ".join(_field_words(field, fault[field], names) for field in given)
+    return f"{words} ({details})" if details else words
+
+
+def _node_of(fault: Mapping[str, Any]) -> str:
+    when = rounded_duration(fault["at_us"]) if "at_us" in fault else fault["at_point"]["point"]
+    return f"the node of {fault['kind']} at {when}"
+
+
+def _field_words(field: str, value: Any, names: Mapping[str, str]) -> str:
+    label = field.removesuffix("_us").replace("_", " ")
+    if field == "other":
+        return f"{label}: {_target_words(value, names)}"
+    if field.endswith("_us"):
+        return f"{label}: {rounded_duration(value)}"
+    return f"{label}: {value}"
 
 
 def _target_words(target: Mapping[str, Any], names: Mapping[str, str]) -> str:
-    facts = {name: names.get(value, value) if name in ("name", "but") else value for name, value in target.items()}
-    role, others = facts["role"], [str(value) for name, value in facts.items() if name not in ("role", "but")]
-    plain = " ".join([role, *others]) if others else f"a {role}"
-    words = _TARGETS[role].format_map(facts) if role in _TARGETS else plain
-    return f"{words} other than {facts['but']}" if "but" in facts else words
+    """Describe a target, such as {"role": "leader", "partition": "orders-0"}.
+
+    names: the words for the nodes of other faults, to which its fields `name` and `but` refer.
+    """
+    fields = dict(target)
+    role = fields.pop("role")
+    excluded = fields.pop("but", None)
+    if fields.get("name") in names:
+        fields["name"] = names[fields["name"]]
+    if role in _TARGETS:
+        words = _TARGETS[role].format_map(fields)
+    elif fields:
+        words = " ".join([role, *map(str, fields.values())])
+    else:
+        words = f"a {role}"
+    return words if excluded is None else f"{words} other than {names.get(excluded, excluded)}"
 
 
 def disk_loss_words(value: dict[str, Any], who: str, file: str) -> str:

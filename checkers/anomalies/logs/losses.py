@@ -88,26 +88,31 @@ def torn_transactions(view: LogView) -> Iterator[Anomaly]:
     commit. Missing records of an `ok` transaction are reported as unseen.
     """
     for operation in view.operations:
-        seen = view.first_polled(operation) if operation.type == INFO else None
-        missing = _never_polled(view, operation) if seen else []
-        if seen and missing:
-            (seen_key, record), key = seen, missing[0][0]
-            reader, is_due = view.polled[seen_key][record.value], view.precedes_final_poll(operation)
-            permitted = view.contract.unseen or view.contract.uncommitted_reads
-            yield Anomaly(
-                "torn-transaction",
-                f"{operation.words()} committed, because {reader.words()} polled its {record.words()} of log "
-                f"{seen_key}, but no poll ever returned {len(missing)} of its records, first {missing[0][1].words()} "
-                f"of log {key}",
-                (operation.number, reader.number),
-                {
-                    "key": key,
-                    "count": len(missing),
-                    "missing": [[log, plain_value(lost.value)] for log, lost in missing[:KEPT_VALUES]],
-                },
-                permitted or (None if is_due else NO_FINAL_POLL),
-                is_undecided=not (permitted or is_due),
-            )
+        if operation.type != INFO:
+            continue
+        seen = view.first_polled(operation)
+        if seen and (missing := _never_polled(view, operation)):
+            yield _torn(view, operation, seen, missing)
+
+
+def _torn(
+    view: LogView, operation: LogOperation, seen: tuple[str, Record], missing: list[tuple[str, Record]]
+) -> Anomaly:
+    seen_key, seen_record = seen
+    key, first_missing = missing[0]
+    reader = view.polled[seen_key][seen_record.value]
+    permitted = view.contract.unseen or view.contract.uncommitted_reads
+    is_undecided = not permitted and not view.precedes_final_poll(operation)
+    listed = [[log, plain_value(record.value)] for log, record in missing[:KEPT_VALUES]]
+    return Anomaly(
+        "torn-transaction",
+        f"{operation.words()} committed, because {reader.words()} polled its {seen_record.words()} of log {seen_key}, "
+        f"but no poll ever returned {len(missing)} of its records, first {first_missing.words()} of log {key}",
+        operations=(operation.number, reader.number),
+        data={"key": key, "count": len(missing), "missing": listed},
+        allowed=NO_FINAL_POLL if is_undecided else permitted or None,
+        is_undecided=is_undecided,
+    )
 
 
 def _never_polled(view: LogView, operation: LogOperation) -> list[tuple[str, Record]]:

@@ -39,6 +39,7 @@ _EVENTUAL = "reads may lag: use linearizable=yes if they must not"
 _REDELIVERED = "a broadcast may deliver a message twice, as in Maelstrom"
 _NO_FINAL_READ = "no final read returned, and earlier reads may lag"
 
+#: A read with its elements. A call begins at the time `call`, and returns at `ret`.
 _Read = tuple[Call, tuple[Hashable, ...]]
 
 
@@ -70,25 +71,44 @@ def _findings(linearizable: bool, allow_duplicates: bool, calls: list[Call], che
             check.evidence.gap("nothing was tested: nothing was added")
             continue
         check.evidence.check("reads", len(reads))
-        attempted = dict(adds)
-        yield from _duplicated_or_unexpected(reads, attempted, repeats, check)
-        finals = [call.type for call in own if call.f == "read" and is_final(call)]
-        unfinished = bool(finals) and OK not in finals
-        if unfinished:
+        yield from _duplicated_or_unexpected(reads, dict(adds), repeats, check)
+        final_outcomes = [call.type for call in own if call.f == "read" and is_final(call)]
+        lacks_final_read = bool(final_outcomes) and OK not in final_outcomes
+        if lacks_final_read:
             check.evidence.gap(_NO_FINAL_READ)
-        stale = None if linearizable else _EVENTUAL
-        lost = _NO_FINAL_READ if unfinished and not linearizable else None
-        latest_first = [(call, frozenset(found)) for call, found in reversed(reads)]
-        last_read, last_content = latest_first[0]
-        known = _known(reads, adds, check)
-        for element, witness in paced(known.items(), check.spend):
-            if element in last_content or last_read.call > (witness.ret or 0):
-                check.evidence.check("elements")
-            else:
-                check.evidence.leave_out("elements added after the last read began")
-            yield from _missing(element, witness, latest_first, stale, lost)
-        if last_content.isdisjoint(known) and all(last_read.call <= (proof.ret or 0) for proof in known.values()):
-            check.evidence.gap("nothing was tested: no read shows whether an added element was kept")
+        yield from _lost_or_stale(
+            reads,
+            _known(reads, adds, check),
+            check,
+            why_stale_is_allowed=None if linearizable else _EVENTUAL,
+            why_loss_is_allowed=_NO_FINAL_READ if lacks_final_read and not linearizable else None,
+        )
+
+
+def _lost_or_stale(
+    reads: Sequence[_Read],
+    known: dict[Hashable, Call],
+    check: Check,
+    why_stale_is_allowed: str | None,
+    why_loss_is_allowed: str | None,
+) -> Iterator[Anomaly]:
+    """Look for each known element in the reads after its witness, the operation that proves that it was in the set."""
+    latest_first = [(call, frozenset(found)) for call, found in reversed(reads)]
+    last_read, last_content = latest_first[0]
+    has_tested = False
+    for element, witness in paced(known.items(), check.spend):
+        if element in last_content or _began_after(last_read, witness):
+            check.evidence.check("elements")
+            has_tested = True
+        else:
+            check.evidence.leave_out("elements added after the last read began")
+        yield from _missing(element, witness, latest_first, why_stale_is_allowed, why_loss_is_allowed)
+    if not has_tested:
+        check.evidence.gap("nothing was tested: no read shows whether an added element was kept")
+
+
+def _began_after(read: Call, completed: Call) -> bool:
+    return read.call > (completed.ret or 0)
 
 
 def _begun(read: _Read) -> int:
@@ -126,7 +146,8 @@ def _known(reads: Sequence[_Read], adds: list[tuple[Hashable, Call]], check: Che
     """Return each element that was certainly in the set, with the first completed operation that proves it."""
     attempted = dict(adds)
     known: dict[Hashable, Call] = {}
-    for call, found in [*((call, (element,)) for element, call in adds if call.type == OK), *reads]:
+    acknowledged = [(call, (element,)) for element, call in adds if call.type == OK]
+    for call, found in [*acknowledged, *reads]:
         check.spend(0)
         for element in found:
             proof = known.get(element)
@@ -139,14 +160,15 @@ def _missing(
     element: Hashable,
     witness: Call,
     latest_first: Sequence[tuple[Call, frozenset[Hashable]]],
-    stale_is_allowed: str | None,
-    loss_is_allowed: str | None,
+    why_stale_is_allowed: str | None,
+    why_loss_is_allowed: str | None,
 ) -> Iterator[Anomaly]:
     """Report an element that a later read lacks: as lost if the last read lacks it, otherwise as stale."""
-    place = next((place for place, (_, content) in enumerate(latest_first) if element not in content), None)
-    if place is None or latest_first[place][0].call <= (witness.ret or 0):
+    read = next((call for call, content in latest_first if element not in content), None)
+    if read is None or not _began_after(read, witness):
         return
-    read, is_lost = latest_first[place][0], place == 0
+    last_read, _ = latest_first[0]
+    is_lost = read is last_read
     proof = "had been added" if witness.f in _ADDS else "had been read"
     yield Anomaly(
         "lost" if is_lost else "stale",
@@ -154,7 +176,7 @@ def _missing(
         + ("; nor did any read after it" if is_lost else ", though others did later"),
         (witness.index, read.index),
         {"element": plain_value(element)},
-        loss_is_allowed if is_lost else stale_is_allowed,
+        why_loss_is_allowed if is_lost else why_stale_is_allowed,
     )
 
 

@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
+from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.pipelines import Finding, incomplete_output, other_outputs, stored_in
 from fencepost.checkers.kafka.application.progress import Progress
 from fencepost.checkers.kafka.application.requests import ApplicationReader
@@ -24,6 +25,7 @@ from fencepost.histories.plurals import count
 T = TypeVar("T", bound=Hashable)
 #: Stands for the topic of the ids that a command has printed. Each is a key without a value.
 IDS = "--output-ids"
+#: The hashes of a record's key and value.
 _Pair = tuple[str | None, str | None]
 
 
@@ -43,32 +45,45 @@ class Comparison:
     """
 
     def __init__(self, reader: ApplicationReader, progress: Progress, sources: list[str], sinks: list[str], end: Event):
-        self._reader, self._end, self._sources, facts = reader, end, sources, reader.facts
+        facts = reader.facts
+        self._reader = reader
+        self._end = end
+        self._sources = sources
         self.gaps: list[str] = []
-        self._outputs: dict[str, list[_Pair]] = (
-            {topic: self._pairs(topic) for topic in sinks}
-            if sinks
-            else {IDS: [(name, None) for name in facts.output_ids or ()]}
-        )
+        self._outputs = {topic: self._pairs(topic) for topic in sinks}
+        if not sinks:
+            self._outputs[IDS] = [(name, None) for name in facts.output_ids or ()]
         self.compared = sum(map(len, self._outputs.values()))
-        own = [one for one in progress.standings if any(each.topic in sources for each in one.partitions)]
-        is_over = not facts.has_failed and (not facts.was_stopped or facts.must_catch_up)
-        self._is_done = (
-            all(not one.left or (is_over and not one.group.has_tried_to_commit) for one in own)
-            and (bool(own) or is_over)
-            and (bool(sinks) or facts.output_ids is not None)
-        )
+        groups = [one for one in progress.standings if any(each.topic in sources for each in one.partitions)]
+        is_output_known = bool(sinks) or facts.output_ids is not None
+        self._is_done = is_output_known and self._has_read_all(groups)
+        has_committed_all = bool(groups) and not any(group.left for group in groups)
         #: Without commits, an application that was stopped only seemed to be done.
-        self._is_sure = not facts.was_stopped or (bool(own) and not any(one.left for one in own))
+        self._is_sure = has_committed_all or not facts.was_stopped
         if not self._is_done:
             self.gaps.append("the application had not processed all input when it ended; use --until-caught-up")
-        empty, others = [topic for topic, pairs in self._outputs.items() if not pairs], other_outputs(reader)
-        if facts.baseline is None and empty and (others or not self.compared):
-            wrote = f", but it wrote to {', '.join(others)}" if others else ""
-            self.gaps.append(f"the application had no output in {', '.join(empty)}{wrote}; check --pipeline")
+        if facts.baseline is None:
+            self._require_output()
         if facts.expect != "final" and (why := incomplete_output(reader, sinks)) is not None:
             self.gaps.append(why)
             self._is_done = False
+
+    def _has_read_all(self, groups: Sequence[Standing]) -> bool:
+        """Whether the groups that read the sources are done. `left` counts their records beyond the last commit."""
+        facts = self._reader.facts
+        behind = [standing.group for standing in groups if standing.left]
+        if groups and not behind:
+            return True
+        has_ended_as_planned = not facts.has_failed and (not facts.was_stopped or facts.must_catch_up)
+        return has_ended_as_planned and not any(group.has_tried_to_commit for group in behind)
+
+    def _require_output(self) -> None:
+        """Add a gap if the run that gives the baseline has no output, or seems to have it in other topics."""
+        empty = [topic for topic, pairs in self._outputs.items() if not pairs]
+        others = other_outputs(self._reader)
+        if empty and (others or not self.compared):
+            wrote = f", but it wrote to {', '.join(others)}" if others else ""
+            self.gaps.append(f"the application had no output in {', '.join(empty)}{wrote}; check --pipeline")
 
     def _pairs(self, topic: str) -> list[_Pair]:
         contents = self._reader.contents
@@ -83,9 +98,11 @@ class Comparison:
         if facts.baseline is None:
             return
         for topic, pairs in self._outputs.items():
-            assert facts.baseline is not None
             expected = [(key, value) for key, value in facts.baseline.get(topic, ())]
-            yield from (self._final if facts.expect == "final" else self._all)(topic, pairs, expected)
+            if facts.expect == "final":
+                yield from self._compare_last_values(topic, pairs, expected)
+            else:
+                yield from self._compare_records(topic, pairs, expected)
 
     def _has_finished(self) -> bool:
         """Whether missing output is a violation. Otherwise it is a gap."""
@@ -96,7 +113,7 @@ class Comparison:
             )
         return self._is_done and self._is_sure
 
-    def _final(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
+    def _compare_last_values(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
         last, wanted = dict(pairs), dict(expected)
         if None in wanted:
             self.gaps.append(f"{topic} has records without a key, but --expect final compares the last one of each key")
@@ -105,25 +122,21 @@ class Comparison:
             what = f"In {topic}, the last value of {count(len(wrong), 'key')} differs from that"
             yield Finding(SAME_OUTPUT, self._damage(what, wrong), [topic])
 
-    def _all(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
+    def _compare_records(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
         have, want, topics = Counter(pairs), Counter(expected), [*self._sources, topic]
         extra, missing = have - want, want - have
         new = [pair for pair in extra.elements() if pair not in want]
         if new:
             what = f"{topic} has {count(len(new), 'record')} with a key and a value that are not in the output"
             yield Finding(SAME_OUTPUT, self._damage(what, [key for key, _ in new]), topics)
+        # Each new record may be a changed form of a missing one.
         if missing.total() > len(new) and self._has_finished():
             what = f"{topic} lacks {count(missing.total(), 'record')} of the output"
             yield Finding(SKIPPED, self._damage(what, [key for key, _ in missing]), topics)
         if extra.total() > len(new):
             what = f"{topic} has {count(extra.total() - len(new), 'record')} more often than the output"
             yield Finding(REPEATED, self._damage(what, [key for key, value in extra if (key, value) in want]), topics)
-        found = by_key(pairs)
-        keys = [
-            key
-            for key, values in by_key(pair for pair in expected if pair not in missing).items()
-            if key is not None and not _is_subsequence(values, found.get(key, ()))
-        ]
+        keys = _reordered_keys([pair for pair in expected if pair not in missing], pairs)
         if keys:
             what = f"In {topic}, the records of {count(len(keys), 'key')} are reordered, compared with the output"
             yield Finding(KEY_ORDER, self._damage(what, keys), topics)
@@ -131,22 +144,30 @@ class Comparison:
     def _damage(self, what: str, keys: Sequence[str | None]) -> Damage:
         reader = self._reader
         stops = [stop for listed in reader.stops.values() for stop in listed]
-        failed = [
-            send
-            for each in reader.finish()
-            for send in each.sends
-            if send.owner is not None and not send.is_acknowledged
-        ]
-        evidence = ""
-        if stops or failed:
-            evidence = f"its output depends on whether {'an instance is restarted' if stops else 'a write fails'}"
+        own_sends = (send for partition in reader.finish() for send in partition.sends if send.owner is not None)
+        failed = [send for send in own_sends if not send.is_acknowledged]
+        if stops:
+            evidence, events = "its output depends on whether an instance is restarted", [stops[0].index]
+        elif failed:
+            evidence, events = "its output depends on whether a write fails", list(failed[0].events)
+        else:
+            evidence, events = "", []
         return Damage(
             f"{what} of the runs without faults",
             Party.APPLICATION.blamed(evidence),
             self._end,
-            [stop.index for stop in stops[:1]] or [index for send in failed[:1] for index in send.events],
+            events,
             records=[key for key in dict.fromkeys(keys) if key is not None][:NAMED_RECORDS],
         )
+
+
+def _reordered_keys(expected: list[_Pair], found: list[_Pair]) -> list[str]:
+    found_values = by_key(found)
+    return [
+        key
+        for key, values in by_key(expected).items()
+        if key is not None and not _is_subsequence(values, found_values.get(key, ()))
+    ]
 
 
 def _is_subsequence(values: Iterable[T], found: Iterable[T]) -> bool:

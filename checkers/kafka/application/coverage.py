@@ -9,7 +9,8 @@ application.
 """
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from itertools import chain
 
 from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.progress import Progress, end_of
@@ -19,6 +20,8 @@ from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
 from fencepost.histories.plurals import count
 
 _MOST_TOPICS = 4
+#: A phrase, and the names for its `{}`. It is left out if there are none.
+_Limit = tuple[str, list[str]]
 
 
 def own_records(losses: Mapping[Partition, Losses]) -> Counter[str]:
@@ -50,52 +53,9 @@ def covered_groups(progress: Progress) -> list[str]:
 
 def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], progress: Progress) -> list[str]:
     """Return what the run says nothing about."""
-    facts, partitions = reader.facts, reader.finish()
-    inputs = {topic for sources, _ in facts.topics for topic in sources}
-    outputs = {topic for _, sinks in facts.topics for topic in sinks}
-    read = [each.topic for each in partitions if any(one.offsets for one in each.reads)]
-    written = list(own_records(losses))
-    hit = {each.topic for each in partitions if any(has_met_fault(reader, send) for send in each.sends)}
-    phrases = [
-        (
-            "what became of the records read from {} (--pipeline, --output-ids)",
-            [topic for topic in read if topic not in inputs and facts.verified is None],
-        ),
-        (
-            "records of {}, which no consumer fetched",
-            [
-                each.key
-                for each in partitions
-                if each.sends
-                and not each.reads
-                and (each.topic in read or all(send.owner is None for send in each.sends))
-            ],
-        ),
-        (
-            "records for {} that were never sent (--input-ids)",
-            [topic for topic in written if topic not in outputs and facts.verified is None],
-        ),
-        (
-            "writes to {} under a fault (a --schedule file can wait for application:producing:TOPIC)",
-            [topic for topic in written if topic not in hit and reader.faults],
-        ),
-        (
-            "failures of dependency {} (--schedule dependency-down)",
-            [name for name in reader.dependencies if all(one.key != name for one in reader.failed_calls)],
-        ),
-        (
-            "what a new process wrote again to {}, which is compacted",
-            [
-                each.topic
-                for each in partitions
-                if each.topic in facts.compacted and each.topic not in outputs and any(one.life for one in each.sends)
-            ],
-        ),
-        ("records of {} that were deleted or compacted", [each.topic for each in losses if losses[each].unchecked]),
-        ("records of {} that retention deleted before their commit", list(reader.expired)),
-        ("progress of group {}, which commits no offsets", [one.group.name for one in progress.unseen]),
-    ]
-    found = [phrase.format(_few(list(dict.fromkeys(names)))) for phrase, names in phrases if names]
+    facts = reader.facts
+    limits = chain(_unchecked_reads(reader), _unchecked_writes(reader, losses), _other_limits(reader, losses, progress))
+    found = [phrase.format(_few(list(dict.fromkeys(names)))) for phrase, names in limits if names]
     if facts.baseline is not None:
         found.append("mistakes that the runs without faults make too (--verify)")
     if not reader.faults:
@@ -105,16 +65,59 @@ def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], p
     return found
 
 
+def _unchecked_reads(reader: ApplicationReader) -> Iterator[_Limit]:
+    partitions = reader.finish()
+    read_topics = [partition.topic for partition in partitions if any(read.offsets for read in partition.reads)]
+    if reader.facts.verified is None:
+        inputs = {topic for sources, _ in reader.facts.topics for topic in sources}
+        untraced = [topic for topic in read_topics if topic not in inputs]
+        yield "what became of the records read from {} (--pipeline, --output-ids)", untraced
+    unfetched = []
+    for partition in partitions:
+        is_input = partition.topic in read_topics or all(send.owner is None for send in partition.sends)
+        if is_input and partition.sends and not partition.reads:
+            unfetched.append(partition.key)
+    yield "records of {}, which no consumer fetched", unfetched
+
+
+def _unchecked_writes(reader: ApplicationReader, losses: Mapping[Partition, Losses]) -> Iterator[_Limit]:
+    written = own_records(losses)
+    if reader.facts.verified is None:
+        without_input = [topic for topic in written if not _is_output(reader, topic)]
+        yield "records for {} that were never sent (--input-ids)", without_input
+    if reader.faults:
+        hit = {each.topic for each in reader.finish() if any(has_met_fault(reader, send) for send in each.sends)}
+        spared = [topic for topic in written if topic not in hit]
+        yield "writes to {} under a fault (a --schedule file can wait for application:producing:TOPIC)", spared
+
+
+def _other_limits(
+    reader: ApplicationReader, losses: Mapping[Partition, Losses], progress: Progress
+) -> Iterator[_Limit]:
+    failed = {call.key for call in reader.failed_calls}
+    never_failed = [name for name in reader.dependencies if name not in failed]
+    yield "failures of dependency {} (--schedule dependency-down)", never_failed
+    after_restart = [each.topic for each in reader.finish() if any(send.life for send in each.sends)]
+    rewritten = [topic for topic in after_restart if topic in reader.facts.compacted and not _is_output(reader, topic)]
+    yield "what a new process wrote again to {}, which is compacted", rewritten
+    yield "records of {} that were deleted or compacted", [each.topic for each in losses if losses[each].unchecked]
+    yield "records of {} that retention deleted before their commit", list(reader.expired)
+    yield "progress of group {}, which commits no offsets", [standing.group.name for standing in progress.unseen]
+
+
+def _is_output(reader: ApplicationReader, topic: str) -> bool:
+    """Whether a pipeline writes this topic, so that its records are compared with the inputs."""
+    return any(topic in sinks for _, sinks in reader.facts.topics)
+
+
 def has_met_fault(reader: ApplicationReader, send: Send) -> bool:
     """Whether a write of the application failed, came after a restart, or was under way during a fault."""
-    end_us = (send.answer or send.sent).time_us
-    return send.owner is not None and (
-        not send.is_acknowledged
-        or send.life > 0
-        or any(
-            one.event.time_us <= end_us and send.sent.time_us <= end_of(one, reader) for one in reader.faults.values()
-        )
-    )
+    if send.owner is None:
+        return False
+    if not send.is_acknowledged or send.life > 0:
+        return True
+    begin_us, end_us = send.sent.time_us, (send.answer or send.sent).time_us
+    return any(fault.event.time_us <= end_us and begin_us <= end_of(fault, reader) for fault in reader.faults.values())
 
 
 def _few(names: list[str]) -> str:

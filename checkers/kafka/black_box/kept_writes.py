@@ -47,8 +47,45 @@ _NO_OFFSET = -1
 _Writing = ev.CommitOffsets | ev.CreateTopic | ev.DeleteTopic | ev.AlterConfig
 _Reading = ev.FinalOffsets | ev.DescribeTopics | ev.DescribeConfig
 
-#: The target of a write or read: ("offset", group, partition), ("topic", name) or ("setting", topic, name).
-Place = tuple[str, ...]
+
+@dataclass(frozen=True, slots=True)
+class _Offset:
+    """A group's committed offset of a partition."""
+
+    group: str
+    partition: str
+
+    @property
+    def topic(self) -> str:
+        return topic_of(self.partition)
+
+    def __str__(self) -> str:
+        return f"the offset of {self.partition} in group {self.group}"
+
+
+@dataclass(frozen=True, slots=True)
+class _Topic:
+    """Whether a topic exists."""
+
+    topic: str
+
+    def __str__(self) -> str:
+        return f"topic {self.topic}"
+
+
+@dataclass(frozen=True, slots=True)
+class _Setting:
+    """One setting of a topic."""
+
+    topic: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.name} of topic {self.topic}"
+
+
+#: What is written and read.
+Place = _Offset | _Topic | _Setting
 
 
 @dataclass(slots=True)
@@ -120,48 +157,48 @@ class KeptWrites(BaseChecker):
         for invocation in self._open.values():
             if isinstance(invocation, _Writing):
                 self._note(_values_written(invocation), invocation, None)
-        deleted = {
-            place[1]
-            for place, writes in self._writes.items()
-            if place[0] == "topic" and any(write.value == _ABSENT for write in writes)
-        }
+        # The deletion of a topic takes its offsets and its settings with it.
+        deleted = {place.topic for place in self._writes if self._may_be_deleted(place)}
         for place, (value, reading, read) in self._read.items():
-            if _topic_of(place) not in deleted or place[0] == "topic":
+            if place.topic not in deleted or isinstance(place, _Topic):
                 self._check_read(place, value, reading, read)
-        unread = [
-            place
-            for place, writes in self._writes.items()
-            if _topic_of(place) not in deleted
-            and any(write.answer is not None for write in writes)
-            and self._is_unread(place)
-        ]
+        unread = [place for place in self._writes if place.topic not in deleted and self._is_unread(place)]
         if unread:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
-            self.gap(f"a write was not read back at the end: {_describe(unread[0])}{more}")
+            self.gap(f"a write was not read back at the end: {unread[0]}{more}")
         for sentence in self._balance.settle(self.claim_of(READABLE), lambda key, _: topic_of(key) in deleted):
             self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
 
+    def _may_be_deleted(self, place: Place) -> bool:
+        return isinstance(place, _Topic) and any(write.value == _ABSENT for write in self._writes[place])
+
     def _is_unread(self, place: Place) -> bool:
-        if place[0] == "setting":
-            return place[1] in self._described and place[2] not in self._described[place[1]]
-        return place[0] == "offset" and place not in self._read
+        """Whether a place has an acknowledged write, and the reads have omitted it."""
+        if all(write.answer is None for write in self._writes[place]):
+            return False
+        if isinstance(place, _Setting):
+            return place.topic in self._described and place.name not in self._described[place.topic]
+        return isinstance(place, _Offset) and place not in self._read
 
     def _check_read(self, place: Place, value: Any, reading: Event, read: Event) -> None:
-        rule = READABLE if place[0] == "offset" else ACKNOWLEDGED
+        """Check that a read's value is that of a write which may be the last. `reading` is the read's invocation."""
+        rule = READABLE if isinstance(place, _Offset) else ACKNOWLEDGED
         self.compared(rule)
-        if rule is READABLE:
-            self._balance.compared(place[1], place[2], reading)
-        until_us = reading.time_us - (0 if place[0] == "offset" else GRACE_US)
+        if isinstance(place, _Offset):
+            self._balance.compared(place.group, place.partition, reading)
+            until_us = reading.time_us
+        else:
+            until_us = reading.time_us - GRACE_US
         writes = self._writes.get(place, [])
         settled = [write for write in writes if write.answer is not None and write.answer.time_us < until_us]
         if any(write.value in (value, _DEFAULT) and not _is_overwritten(write, settled) for write in writes):
             return
         if not settled:
-            if place[0] == "offset" and value != _NO_OFFSET:
+            if isinstance(place, _Offset) and value != _NO_OFFSET:
                 self.report(
                     READABLE,
-                    f"At {seconds(read.time_us)} a read returned {value} for {_describe(place)}. No "
+                    f"At {seconds(read.time_us)} a read returned {value} for {place}. No "
                     "client has committed that offset.",
                     read,
                     (reading.index,),
@@ -171,10 +208,10 @@ class KeptWrites(BaseChecker):
         last = max(settled, key=lambda write: write.invocation.index)
         assert last.answer is not None
         done, change = f"set to {last.value}", "changed"
-        if place[0] == "topic":
+        if isinstance(place, _Topic):
             done, change = ("created", "deleted") if last.value == _PRESENT else ("deleted", "created")
         message = (
-            f"At {seconds(read.time_us)} a read showed that {_describe(place)} is {value}. But it was {done}, with an "
+            f"At {seconds(read.time_us)} a read showed that {place} is {value}. But it was {done}, with an "
             f"acknowledgement at {seconds(last.answer.time_us)}, and no client is known to have {change} it since."
         )
         self.report(rule, message, read, (last.invocation.index, last.answer.index, reading.index), key=read.key)
@@ -188,30 +225,21 @@ def _is_overwritten(write: _Write, settled: Iterable[_Write]) -> bool:
 
 
 def _offsets(group: str | None, offsets: Mapping[str, int]) -> dict[Place, Any]:
-    return {("offset", group or "", partition): offset for partition, offset in offsets.items()}
+    return {_Offset(group or "", partition): offset for partition, offset in offsets.items()}
 
 
 def _values_written(write: _Writing) -> dict[Place, Any]:
     if isinstance(write, ev.CommitOffsets):
         return _offsets(write.key, write.offsets or {})
     if isinstance(write, ev.AlterConfig):
-        return {("setting", write.key, write.name): _DEFAULT if write.value_ is None else str(write.value_)}
-    return {("topic", write.key): _PRESENT if isinstance(write, ev.CreateTopic) else _ABSENT}
+        return {_Setting(write.key, write.name): _DEFAULT if write.value_ is None else str(write.value_)}
+    return {_Topic(write.key): _PRESENT if isinstance(write, ev.CreateTopic) else _ABSENT}
 
 
 def _values_read(read: _Reading, written: Iterable[Place]) -> dict[Place, Any]:
     if isinstance(read, ev.FinalOffsets):
         return _offsets(read.key, read.offsets)
     if isinstance(read, ev.DescribeConfig):
-        return {("setting", read.key, name): str(setting) for name, setting in read.entries.items()}
-    return {place: _PRESENT if place[1] in read.topics else _ABSENT for place in written if place[0] == "topic"}
-
-
-def _topic_of(place: Place) -> str:
-    return topic_of(place[2]) if place[0] == "offset" else place[1]
-
-
-def _describe(place: Place) -> str:
-    if place[0] == "offset":
-        return f"the offset of {place[2]} in group {place[1]}"
-    return f"{place[2]} of topic {place[1]}" if place[0] == "setting" else f"topic {place[1]}"
+        return {_Setting(read.key, name): str(setting) for name, setting in read.entries.items()}
+    topics = [place for place in written if isinstance(place, _Topic)]
+    return {place: _PRESENT if place.topic in read.topics else _ABSENT for place in topics}

@@ -13,14 +13,18 @@ from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.guarantees import retries
-from fencepost.checkers.kafka.guarantees.damage import Damage, Party, references
+from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party, references
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send, Stored
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.histories.plurals import count
 
-#: A record in a log, with its partition.
-_Copy = tuple[Partition, Stored]
+
+class _Copy(NamedTuple):
+    """One copy of a record in a log. `stored` has its offset, the send that wrote it, and its place in that batch."""
+
+    partition: Partition
+    stored: Stored
 
 
 class Duplicates(NamedTuple):
@@ -45,6 +49,10 @@ class _Surplus(NamedTuple):
 def find_duplicates(logs: Sequence[tuple[Partition, Log]], reader: Reader, counts_restarts: bool) -> Duplicates:
     """Check the logs of one topic.
 
+    A record is known by its content, and an application may write equal contents on purpose. So the sends are sorted
+    into new writes and retries, which gives each record's *intent*: how often it was meant, and which sends repeat
+    which. A send's `life` counts the restarts of its process.
+
     counts_restarts: a restarted instance must not write its records again.
     """
     stored = retries.repeated(
@@ -57,20 +65,22 @@ def find_duplicates(logs: Sequence[tuple[Partition, Log]], reader: Reader, count
         return Duplicates([])
     intents = retries.by_content(sends, stored, counts_restarts)
     surplus = {record: number - intents[record].meant for record, number in stored.items()}
-    on_purpose = {record: 0 for record, number in surplus.items() if number > 0 and intents[record].meant > 1}
-    ambiguous = sum(surplus[record] for record in on_purpose)
-    pairs = {record: intents[record].repeats for record in surplus}
-    stamped = retries.by_timestamp(sends, on_purpose)
-    surplus |= {record: stored[record] for record in on_purpose}
-    pairs |= {record: [] for record in on_purpose}
-    for (record, _), intent in stamped.items():
+    repeats = {record: intents[record].repeats for record in stored}
+    # If a content is also written several times on purpose, only an equal timestamp proves a retry.
+    doubtful = {record: number for record, number in surplus.items() if number > 0 and intents[record].meant > 1}
+    for record in doubtful:
+        surplus[record] = stored[record]
+        repeats[record] = []
+    for (record, _), intent in retries.by_timestamp(sends, doubtful).items():
         surplus[record] -= intent.meant
-        pairs[record] += intent.repeats
-    wrong = {record: number for record, number in surplus.items() if number > 0}
-    found = [
-        _Surplus(wrong[record], *_two_copies(copies, pairs[record])) for record, copies in _copies(logs, wrong).items()
-    ]
-    return Duplicates(list(_explain(found, reader)), ambiguous - sum(wrong.get(record, 0) for record in on_purpose))
+        repeats[record] += intent.repeats
+    proven = {record: number for record, number in surplus.items() if number > 0}
+    found = []
+    for record, copies in _copies(logs, proven).items():
+        one, other = _two_copies(copies, repeats[record])
+        found.append(_Surplus(proven[record], one, other))
+    ambiguous = sum(number - proven.get(record, 0) for record, number in doubtful.items())
+    return Duplicates(list(_explain(found, reader)), ambiguous)
 
 
 def _has_each_once(logs: Sequence[tuple[Partition, Log]]) -> bool:
@@ -86,91 +96,95 @@ def _copies(logs: Sequence[tuple[Partition, Log]], wanted: dict[str, int]) -> di
             for offset, records, send in log.batches:
                 for place, record in enumerate(records):
                     if record in wanted and send is not None:
-                        found.setdefault(record, []).append((partition, Stored(offset + place, send, place)))
+                        found.setdefault(record, []).append(_Copy(partition, Stored(offset + place, send, place)))
     return found
 
 
 def _two_copies(copies: Sequence[_Copy], repeats: Sequence[tuple[Send, Send]]) -> tuple[_Copy, _Copy]:
     """Return the copies of a send and of its repetition; if the log lacks such a pair, the first two."""
-    by_send = {copy[1].send: copy for copy in reversed(copies)}
+    by_send = {copy.stored.send: copy for copy in reversed(copies)}
     for earlier, later in repeats:
         if earlier in by_send and later in by_send:
             return by_send[earlier], by_send[later]
-    first, second, *_ = sorted(copies, key=lambda copy: copy[1].send.number)
+    first, second, *_ = sorted(copies, key=lambda copy: copy.stored.send.number)
     return first, second
 
 
 def _explain(found: Sequence[_Surplus], reader: Reader) -> Iterator[Damage]:
-    groups: dict[tuple[Party, Cause], list[_Surplus]] = {}
-    for each in found:
-        send = each.one[1].send
-        cause = (
-            Cause(causes.RETRY_DUPLICATE)
-            if send.has_hidden_retries
-            else (reader.why_misplaced(each.one[0], send) if send.is_transactional else NO_CAUSE)
-        )
-        if cause == NO_CAUSE:
-            cause = reader.why_unaware(each.one[0], each.one[1], each.other[1])
-        groups.setdefault((_blame(each)[0], cause), []).append(each)
+    """Yield one finding for all duplicates that have the same party at fault and the same cause."""
+    groups: dict[tuple[Party | None, Cause], list[_Surplus]] = {}
+    for surplus in found:
+        cause = _cause(surplus, reader)
+        groups.setdefault((_blame(surplus).party, cause), []).append(surplus)
     for (_, cause), group in groups.items():
-        (partition, one), (other_partition, other) = group[0].one, group[0].other
-        party, *words = _blame(group[0])
-        assert partition.log is not None
-        where = (
-            f"offsets {one.offset} and {other.offset} of {partition.key}"
-            if partition is other_partition
-            else f"offset {one.offset} of {partition.key} and offset {other.offset} of {other_partition.key}"
-        )
-        yield Damage(
-            f"{partition.topic} has {count(sum(each.number for each in group), 'record')} twice. The first"
-            f"{'' if one.send.name else f', {one.record},'} is at {where}",
-            party.blamed(*words),
-            other.send.answer or other.send.sent,
-            (*one.send.events, *other.send.events),
-            partition.key,
-            cause=cause,
-            records=references([each.one[1][1:] for each in group]),
-        )
+        yield _damage(group, cause)
 
 
-def _blame(surplus: _Surplus) -> tuple[Party, str, str]:
+def _cause(surplus: _Surplus, reader: Reader) -> Cause:
+    """Return why Kafka's guarantees may allow this duplicate, such as a leader that had lost the producer's state."""
+    partition, first = surplus.one
+    if first.send.has_hidden_retries:
+        return Cause(causes.RETRY_DUPLICATE)
+    if first.send.is_transactional and (cause := reader.why_misplaced(partition, first.send)) != NO_CAUSE:
+        return cause
+    return reader.why_unaware(partition, first, surplus.other.stored)
+
+
+def _damage(group: Sequence[_Surplus], cause: Cause) -> Damage:
+    partition, one = group[0].one
+    other_partition, other = group[0].other
+    assert partition.log is not None
+    if partition is other_partition:
+        where = f"offsets {one.offset} and {other.offset} of {partition.key}"
+    else:
+        where = f"offset {one.offset} of {partition.key} and offset {other.offset} of {other_partition.key}"
+    records = count(sum(surplus.number for surplus in group), "record")
+    first = "The first" if one.send.name else f"The first, {one.record},"  # an application's record is only a hash
+    return Damage(
+        what=f"{partition.topic} has {records} twice. {first} is at {where}",
+        blame=_blame(group[0]),
+        event=other.send.answer or other.send.sent,
+        others=(*one.send.events, *other.send.events),
+        key=partition.key,
+        cause=cause,
+        records=references([(surplus.one.stored.send, surplus.one.stored.place) for surplus in group]),
+    )
+
+
+def _blame(surplus: _Surplus) -> Blame:
     """Return who is at fault, the evidence and the advice."""
     (partition, first), (_, second) = surplus.one, surplus.other
     one, other = first.send, second.send
+    # A library's retry keeps the record's timestamp. The application's own gets a new one.
     is_restamped = one.stamps[first.place : first.place + 1] != other.stamps[second.place : second.place + 1]
     if one.has_hidden_retries or (one is not other and not is_restamped and not one.is_idempotent):
-        return (
-            Party.SETTING,
+        return Party.SETTING.blamed(
             f"the {one.producer} got no acknowledgement, and retried with enable.idempotence=false",
             "Set enable.idempotence=true",
         )
     if one is other or (one.sequenced is not None and one.sequenced == other.sequenced):
-        return Party.CLUSTER, "it appended one batch twice", ""
+        return Party.CLUSTER.blamed("it appended one batch twice")
     if one.life != other.life:
-        return (
-            Party.APPLICATION,
+        return Party.APPLICATION.blamed(
             f"instance {one.owner} was stopped, and wrote the same again after its restart",
             f"If it is meant to, accept this with --allow duplicates:{partition.topic}",
         )
     if not is_restamped and one.sequenced is not None and other.sequenced is not None:
-        how = (
-            "another sequence number"
-            if one.sequenced[:2] == other.sequenced[:2]
-            else (f"another producer id or epoch ({list(one.sequenced[:2])}, then {list(other.sequenced[:2])})")
-        )
-        return (
-            Party.LIBRARY,
+        *first_producer, _ = one.sequenced
+        *second_producer, _ = other.sequenced
+        how = "another sequence number"
+        if first_producer != second_producer:
+            how = f"another producer id or epoch ({first_producer}, then {second_producer})"
+        return Party.LIBRARY.blamed(
             f"the {one.producer} is idempotent, but it sent the record again under {how}",
             "" if one.is_transactional else "Use transactions, or remove duplicates when you read",
         )
     if one.is_transactional:
-        return (
-            Party.APPLICATION,
+        return Party.APPLICATION.blamed(
             "it took a transaction for aborted whose commit was indeterminate, and wrote the record again",
             "Repeat the commit until it is decided",
         )
-    return (
-        Party.APPLICATION,
+    return Party.APPLICATION.blamed(
         f"the {one.producer} got no acknowledgement, and the record was sent again with a new "
         "timestamp, as by the application's own retry",
         "Leave retries to an idempotent producer",

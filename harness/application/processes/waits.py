@@ -20,12 +20,14 @@ _PYTHON_STACK = re.compile(
 _PYTHON_FRAME = re.compile(r'File "(.*)", line (\d+) in (.*)')
 _PYTHON_LIBRARY = re.compile(r"/(?:site|dist)-packages/|/lib(?:64)?/python\d|^<frozen ")
 _JVM_STACK = re.compile(r'^"(.*)" .*\n +java.lang.Thread.State.*\n((?:\t.*\n)+)', re.MULTILINE)
+#: "at com.shop.Billing.run(Billing.java:12)"
 _JVM_FRAME = re.compile(r"\tat ([^(\n]+)\((?:.*/)?(.*)\)")
 _JVM_LIBRARY = re.compile(
     r"(?:javax?|jdk|sun|com\.sun|kotlinx?|scala|akka|reactor|org\.(?:apache|springframework|eclipse|rocksdb)"
     r"|io\.(?:netty|vertx|micronaut|quarkus|smallrye))\."
 )
 _GO_STACK = re.compile(r"^goroutine \d+ .*\]:\n((?:.*\)\n\t.*\n)+)", re.MULTILINE)
+#: "main.consume(0x1)", and below it "/src/main.go:12"
 _GO_FRAME = re.compile(r"^(.*)\(.*\)\n\t(.*):(\d+)", re.MULTILINE)
 
 
@@ -65,15 +67,23 @@ class _Stack(NamedTuple):
 
 def waits_in(dump: str) -> list[str]:
     """Return the dead tasks, then the waits in the user's code, then those in its Kafka client."""
-    lines = set[tuple[_Rank, str]]()
-    for rank, statement, frames in (*_python_stacks(dump), *_jvm_stacks(dump), *_go_stacks(dump)):
-        own = [frame for frame in frames if frame.is_own]
-        if shown := (own or [frame for frame in frames if frame.is_client])[:_MOST_FRAMES]:
-            place = frames.index(shown[0])
-            call = f" for {frames[place - 1].function}" if place and rank != _Rank.DEAD_TASK else ""
-            callers = ", from ".join(f"{frame.place} in {frame.function}" for frame in shown)
-            lines.add((rank if own else _Rank.CLIENT, f"{statement}{call} at {callers}"))
-    return [shown for _, line in sorted(lines)[:_MOST_LINES] for shown in last_lines(line)]
+    stacks = [*_python_stacks(dump), *_jvm_stacks(dump), *_go_stacks(dump)]
+    lines = sorted(set(filter(None, map(_ranked_line, stacks))))
+    return [shown for _, line in lines[:_MOST_LINES] for shown in last_lines(line)]
+
+
+def _ranked_line(stack: _Stack) -> tuple[_Rank, str] | None:
+    """Return "a thread waits for poll at app.py:7 in main"; None if neither the user nor a client has a frame."""
+    own = [frame for frame in stack.frames if frame.is_own]
+    shown = own or [frame for frame in stack.frames if frame.is_client]
+    if not shown:
+        return None
+    statement = stack.statement
+    called = stack.frames[: stack.frames.index(shown[0])]
+    if called and stack.rank != _Rank.DEAD_TASK:
+        statement += f" for {called[-1].function}"
+    callers = ", from ".join(f"{frame.place} in {frame.function}" for frame in shown[:_MOST_FRAMES])
+    return stack.rank if own else _Rank.CLIENT, f"{statement} at {callers}"
 
 
 def _python_stacks(dump: str) -> Iterator[_Stack]:
@@ -104,9 +114,11 @@ def _go_stacks(dump: str) -> Iterator[_Stack]:
     for text in _GO_STACK.findall(dump):
         calls, frames = _GO_FRAME.findall(text), []
         # Each stack ends in the runtime, which shows where the standard library is.
-        standard = calls[-1][1].rpartition("runtime/")[0] or "runtime/"
+        _, outermost_path, _ = calls[-1]
+        standard = outermost_path.rpartition("runtime/")[0] or "runtime/"
         for function, path, line in calls:
             is_module = "@v" in path or "/vendor/" in path
-            is_own, is_client = not (is_module or path.startswith(standard)), is_module and bool(_CLIENT.search(path))
+            is_own = not (is_module or path.startswith(standard))
+            is_client = is_module and bool(_CLIENT.search(path))
             frames.append(_Frame(function.rpartition("/")[2], f"{os.path.basename(path)}:{line}", is_own, is_client))
         yield _Stack(_Rank.THREAD, "a goroutine waits", frames)

@@ -1,4 +1,4 @@
-"""The rows that tell the result of an application. data: as `exec --json` prints it, and as it is stored.
+"""Prints the result of an application. `data` is that result as `exec --json` prints it, and as it is stored.
 
 It serves the terminal and pytest's messages. Each row has a rank, by which the screen drops rows if room is short. A
 gap is a reason why the verdict is UNKNOWN, and a claim is something that the run was to show.
@@ -45,17 +45,23 @@ def shown_violations(data: Mapping[str, Any]) -> list[dict[str, Any]]:
 def details(data: Mapping[str, Any]) -> list[Detail]:
     """Return the keys of the violations' records, a stall's stacks and the last output."""
     violations, about = data["violations"], data["application"]
-    with_keys = [one for one in violations if one.get("keys")][: output.MAX_SHOWN]
-    # Python underlines the lines of a traceback.
-    printed = [line for line in about["output"] if line.strip(" ^~")] if violations or about["failures"] else []
+    found = []
+    with_keys = [violation for violation in violations if violation.get("keys")]
+    for violation in with_keys[: output.MAX_SHOWN]:
+        prefix = f"{violation['rule']}: " if len(violations) > 1 else ""
+        found.append(Detail(DetailKind.KEYS, prefix + ", ".join(violation["keys"])))
+    for violation in violations:
+        found += [Detail(DetailKind.VERIFY, line) for line in violation.get("output", ())]
+    found += [Detail(DetailKind.STACK, line) for line in about.get("waits", [])[:_WAIT_LINES]]
+    if violations or about["failures"]:
+        found += [Detail(DetailKind.OUTPUT, line) for line in _last_output(about["output"])]
+    return found
+
+
+def _last_output(lines: Sequence[str]) -> list[str]:
+    printed = [line for line in lines if line.strip(" ^~")]  # Python underlines the lines of a traceback
     distinct = [line for line, _ in groupby(printed)]  # a client that retries logs one line again and again
-    keys = [(f"{one['rule']}: " if len(violations) > 1 else "") + ", ".join(one["keys"]) for one in with_keys]
-    return [
-        *(Detail(DetailKind.KEYS, line) for line in keys),
-        *(Detail(DetailKind.VERIFY, line) for one in violations for line in one.get("output", ())),
-        *(Detail(DetailKind.STACK, line) for line in about.get("waits", [])[:_WAIT_LINES]),
-        *(Detail(DetailKind.OUTPUT, line) for line in distinct[-_OUTPUT_LINES:]),
-    ]
+    return distinct[-_OUTPUT_LINES:]
 
 
 def totals_words(runs: Iterable[Mapping[str, Any]]) -> str:
@@ -66,7 +72,7 @@ def totals_words(runs: Iterable[Mapping[str, Any]]) -> str:
     return checked_words(totals)
 
 
-def _telling_gaps(data: Mapping[str, Any]) -> list[str]:
+def _main_gaps(data: Mapping[str, Any]) -> list[str]:
     """Return the reasons for UNKNOWN, without those that only follow from another."""
     about = data["application"]
     if about["unsupported"]:
@@ -88,7 +94,7 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
     in_gaps: the notes that a gap says too.
     """
     about, verdict = data["application"], data["verdict"]
-    gaps = _telling_gaps(data)
+    gaps = _main_gaps(data)
     shown = {
         "violations": data["violations"] if screen.verbose else shown_violations(data),
         "evidence": {**data["evidence"], "gaps": gaps},
@@ -100,31 +106,35 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
     output.add_caveats(screen, verdict, "note", [note for note in about["notes"] if note not in said])
     with screen.verbose_if(verdict == "invalid" or bool(about.get("not_connected"))):
         add_not_checked(screen, [about])
-    lost, has_failed = about["unacknowledged_batches"], verdict == "invalid"
-    totals = totals_words([about]) + (f"; {count(lost, 'batch')} without acknowledgement" if lost else "")
-    screen.listed("checked", [totals], Rank.DETAIL if has_failed else Rank.ALWAYS)
-    subjects = ["; ".join(about["checked"])] if about["checked"] else []
-    screen.listed("checked", subjects, Rank.DETAIL if has_failed else Rank.NOTE)
+    _add_checked(screen, about, has_failed=verdict == "invalid")
     add_release(screen, [about])
     restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
     screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], Rank.FAULTS)
     add_durations(screen, [about])
 
 
+def _add_checked(screen: Screen, about: Mapping[str, Any], has_failed: bool) -> None:
+    totals = totals_words([about])
+    if batches := about["unacknowledged_batches"]:
+        totals += f"; {count(batches, 'batch')} without acknowledgement"
+    screen.listed("checked", [totals], Rank.DETAIL if has_failed else Rank.ALWAYS)
+    subjects = ["; ".join(about["checked"])] if about["checked"] else []
+    screen.listed("checked", subjects, Rank.DETAIL if has_failed else Rank.NOTE)
+
+
 def add_release(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
     """Add the release of Kafka that the runs had. Results of earlier versions name only that of real brokers."""
-    for run in runs[:1]:
-        if run.get("real_kafka"):
-            screen.listed("real", [f"Kafka {run['real_kafka']}"], Rank.FAULTS)
-        elif run.get("kafka_version"):
-            screen.listed("cluster", [f"Kafka {run['kafka_version']}, simulated"], Rank.FAULTS)
+    first = runs[0] if runs else {}
+    if first.get("real_kafka"):
+        screen.listed("real", [f"Kafka {first['real_kafka']}"], Rank.FAULTS)
+    elif first.get("kafka_version"):
+        screen.listed("cluster", [f"Kafka {first['kafka_version']}, simulated"], Rank.FAULTS)
 
 
 def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
     """Add what none of the runs has checked. Each has the field `not_checked`."""
-    never = [
-        one for run in runs[:1] for one in run["not_checked"] if all(one in other["not_checked"] for other in runs)
-    ]
+    of_first = runs[0]["not_checked"] if runs else []
+    never = [phrase for phrase in of_first if all(phrase in run["not_checked"] for run in runs)]
     screen.caveats("not checked", ["; ".join(never)] if never else [])
 
 

@@ -58,14 +58,16 @@ class RealRunSpec:
 
         A scenario has its own faults, and takes no directory.
         """
-        options = [
-            word
-            for name, value in self.setup.items()
-            if value is not None
-            for one in (value if isinstance(value, list) else [value])
-            for word in (
-                "--flaw" if name == "scenario" else f"--{name.replace('_', '-')}",
-                *([] if one is True else [str(one)]),
-            )
-        ]
-        return shlex.join(["fencepost", "real", self.target, *options, *(() if self.is_scenario else ("--schedule",))])
+        words = ["fencepost", "real", self.target]
+        for name, value in self.setup.items():
+            option = "--flaw" if name == "scenario" else f"--{name.replace('_', '-')}"
+            if value is True:
+                words.append(option)
+            elif isinstance(value, list):
+                for item in value:
+                    words += [option, str(item)]
+            elif value is not None:
+                words += [option, str(value)]
+        if not self.is_scenario:
+            words.append("--schedule")
+        return shlex.join(words)

@@ -7,8 +7,9 @@ All moments share their columns. A column is a range of offsets in which no log 
 """
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from itertools import pairwise
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.checkers.state.snapshots import Log, Logs
 from fencepost.harness.analysis.past import Past, producer_of
@@ -16,8 +17,26 @@ from fencepost.harness.report.panels.tables import Cells, Moment, distinct, head
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.plurals import count
 
-#: (record, leader epoch) -> (producer id, "data" | "COMMIT" | "ABORT"), for transactional records and markers
-_Kinds = Mapping[tuple[str, int], tuple[int, str]]
+
+class _Transactional(NamedTuple):
+    """An entry of a log that belongs to a transaction.
+
+    marker: "COMMIT" or "ABORT"; None for a record.
+    """
+
+    producer: int
+    marker: str | None
+
+
+class _Role(NamedTuple):
+    """What a broker is for the partition, in its own view."""
+
+    words: str
+    leads: bool = False
+
+
+#: By the entry's record and leader epoch.
+_Kinds = Mapping[tuple[str, int], _Transactional]
 _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 
 
@@ -33,33 +52,32 @@ def log_panel(
     if not brokers:
         return None
 
-    def roles(index: int) -> Cells:
-        found = {past.names(broker): _role(past, partition, broker, index) for broker in brokers}
-        cells = {name: (role, "leads" if role.startswith("leader") else "") for name, role in found.items()}
-        return {"controller": (_metadata_words(past, partition, index).removeprefix("Controller: "), ""), **cells}
-
-    shown, kinds = _decisive(past, partition, moments, steps), _kinds(past, partition)
+    shown = _decisive(past, partition, moments, steps)
+    kinds = _kinds(past, partition)
     columns = _columns([past.logs(partition).at(group[0].index) for group in shown], kinds)
     if not columns:
-        return table(f"The replicas of {partition}, all empty", moments, roles)
-    return {
-        "kind": "logs",
-        "title": f"The replicas of {partition}",
-        "columns": [str(low) if high == low + 1 else f"{low}\N{EN DASH}{high - 1}" for low, high in columns],
-        "cards": [
-            {
-                **heading(group),
-                "note": _metadata_words(past, partition, group[0].index),
-                "rows": [_row(past, partition, broker, group[0].index, columns, kinds) for broker in brokers],
-            }
-            for group in shown
-        ],
-    }
+        return table(f"The replicas of {partition}, all empty", moments, partial(_roles, past, partition, brokers))
+    cards = []
+    for group in shown:
+        index = group[0].index
+        metadata = _metadata_words(past, partition, index)
+        rows = [_row(past, partition, broker, index, columns, kinds) for broker in brokers]
+        cards.append({**heading(group), "note": f"Controller: {metadata}" if metadata else "", "rows": rows})
+    labels = [str(low) if high == low + 1 else f"{low}\N{EN DASH}{high - 1}" for low, high in columns]
+    return {"kind": "logs", "title": f"The replicas of {partition}", "columns": labels, "cards": cards}
+
+
+def _roles(past: Past, partition: str, brokers: Sequence[int], index: int) -> Cells:
+    cells = {"controller": (_metadata_words(past, partition, index), "")}
+    for broker in brokers:
+        role = _role(past, partition, broker, index)
+        cells[past.names(broker)] = role.words, "leads" if role.leads else ""
+    return cells
 
 
 def _kinds(past: Past, partition: str) -> _Kinds:
     return {
-        (record, append.leader_epoch): (producer, append.marker[0] if append.marker else "data")
+        (record, append.leader_epoch): _Transactional(producer, append.marker[0] if append.marker else None)
         for append in past.all(ev.LogAppend, key=partition)
         if (producer := producer_of(append)) is not None
         for record in append.records
@@ -73,11 +91,12 @@ def _decisive(
     logs = past.logs(partition)
     contrary = [place for place, step in enumerate(steps) if step["kind"] == "contrary"]
     wanted = [moments[-1]]
+    before = None
     if contrary:
         step, moment = steps[contrary[-1]], moments[contrary[-1]]
         before = Moment(f"before {moment.mark}", moment.time_us, min([*step["events"], step["position"] + 1]) - 1)
         wanted += [moment, before]
-        moments = sorted([*moments, before], key=lambda one: (one.index, not one.mark.startswith("before")))
+        moments = sorted([*moments, before], key=lambda one: (one.index, one is not before))
 
     def state(index: int) -> Any:
         replicas = logs.at(index).replicas.items()
@@ -85,7 +104,7 @@ def _decisive(
         return rows, _metadata_words(past, partition, index)
 
     groups = [group for group, (rows, _) in distinct(moments, state) if rows]
-    groups = [[one for one in group if not one.mark.startswith("before")] or group for group in groups]
+    groups = [[one for one in group if one is not before] or group for group in groups]
     ranked = sorted(groups, key=lambda group: (not any(one in wanted for one in group), -group[0].index))
     return sorted(ranked[:_MAX_MOMENTS], key=lambda group: group[0].index)
 
@@ -95,24 +114,32 @@ def _columns(states: Sequence[Logs], kinds: _Kinds) -> list[tuple[int, int]]:
     differences = (log.differs_from(logs.committed) for logs in states for log in logs.replicas.values())
     wrong = [offset for offset in differences if offset is not None]
     edges = {0, *wrong}
-    for log in (log for logs in states for log in (*logs.replicas.values(), logs.committed)):
-        each = [(entry.epoch, kinds.get((entry.record, entry.epoch))) for entry in log.entries[: log.end]]
-        edges.update((log.end, log.high_watermark), (one for one in range(1, log.end) if each[one] != each[one - 1]))
+    for logs in states:
+        for log in (*logs.replicas.values(), logs.committed):
+            edges |= _edges(log, kinds)
     if max(edges) <= _MAX_COLUMNS:
         edges.update(range(max(edges)))
     ranges = list(pairwise(sorted(edges)))
     first = next((place for place, (low, _) in enumerate(ranges) if low in wrong), len(ranges))
-    return ranges[max(0, min(first, len(ranges) - _MAX_COLUMNS)) :][:_MAX_COLUMNS]
+    start = max(0, min(first, len(ranges) - _MAX_COLUMNS))
+    return ranges[start : start + _MAX_COLUMNS]
+
+
+def _edges(log: Log, kinds: _Kinds) -> set[int]:
+    """Return the offsets at which a log needs a new column."""
+    looks = [(entry.epoch, kinds.get((entry.record, entry.epoch))) for entry in log.entries[: log.end]]
+    changes = {offset for offset in range(1, log.end) if looks[offset] != looks[offset - 1]}
+    return changes | {log.end, log.high_watermark}
 
 
 def _metadata_words(past: Past, partition: str, index: int) -> str:
     metadata = past.metadata.at(index)
     state = metadata.partitions.get(partition)
     if state is None:
-        return "Controller: the topic is deleted" if partition in metadata.changed else ""
+        return "the topic is deleted" if partition in metadata.changed else ""
     leader = "no leader" if state.leader < 0 else f"leader {state.leader}"
     eligible = f", eligible {list(state.eligible_leader_replicas)}" if state.eligible_leader_replicas else ""
-    return f"Controller: {leader}, ISR {list(state.isr)}, replicas {list(state.replicas)}{eligible}"
+    return f"{leader}, ISR {list(state.isr)}, replicas {list(state.replicas)}{eligible}"
 
 
 def _row(
@@ -129,36 +156,39 @@ def _row(
             cells.append({"state": "missing", "text": "missing"} if is_required else None)
             continue
         right = (committed.at(low) or leader.at(low)) if log.topic_id == committed.topic_id else None
-        is_diverging = right is not None and (right.record, right.epoch) != (entry.record, entry.epoch)
-        status = "diverging" if is_diverging else "committed" if low < log.high_watermark else "uncommitted"
-        producer, kind = kinds.get((entry.record, entry.epoch), (None, "data"))
+        if right is not None and (right.record, right.epoch) != (entry.record, entry.epoch):
+            status = "diverging"
+        else:
+            status = "committed" if low < log.high_watermark else "uncommitted"
+        producer, marker = kinds.get((entry.record, entry.epoch), (None, None))
         is_named = high == low + 1 and not partition.startswith("__")  # a coordinator's records have no short names
-        text = kind if kind != "data" else entry.record if is_named else count(high - low, "record")
-        is_aborted = kind == "data" and producer is not None and _ending(kinds, log, low, producer) == "ABORT"
-        cells.append({"state": status, "epoch": entry.epoch, "aborted": is_aborted, "text": text})
-    name, role = past.names(broker), _role(past, partition, broker, index)
-    below = sum(high <= log.high_watermark for _, high in columns)
-    return {"name": name, "role": role, "cells": cells, "high_watermark": below}
+        records = entry.record if is_named else count(high - low, "record")
+        is_aborted = marker is None and producer is not None and _ending(kinds, log, low, producer) == "ABORT"
+        cells.append({"state": status, "epoch": entry.epoch, "aborted": is_aborted, "text": marker or records})
+    role = _role(past, partition, broker, index)
+    below = [high for _, high in columns if high <= log.high_watermark]
+    return {"name": past.names(broker), "role": role.words, "cells": cells, "high_watermark": len(below)}
 
 
 def _ending(kinds: _Kinds, log: Log, offset: int, producer: int) -> str | None:
     """Return the marker that ends the transaction of a record, if the log has it."""
-    later = filter(None, (kinds.get((entry.record, entry.epoch)) for entry in log.entries[offset : log.end]))
-    return next((kind for writer, kind in later if writer == producer and kind != "data"), None)
+    for entry in log.entries[offset : log.end]:
+        kind = kinds.get((entry.record, entry.epoch))
+        if kind is not None and kind.producer == producer and kind.marker is not None:
+            return kind.marker
+    return None
 
 
-def _role(past: Past, partition: str, broker: int, index: int) -> str:
-    topic_id, replica = (
-        past.logs(partition).at(index).of(broker).topic_id,
-        past.replicas(partition).at(index).get(broker),
-    )
+def _role(past: Past, partition: str, broker: int, index: int) -> _Role:
+    topic_id = past.logs(partition).at(index).of(broker).topic_id
+    replica = past.replicas(partition).at(index).get(broker)
     if past.stopped(broker, index + 1):
-        return "down"
+        return _Role("down")
     if topic_id is None:
-        return "no replica"
+        return _Role("no replica")
     if past.deletion(topic_id, index + 1):
-        return "has the deleted topic"
+        return _Role("has the deleted topic")
     if replica is None or not replica.role:
-        return "not started"
+        return _Role("not started")
     isr = f", ISR\N{NO-BREAK SPACE}{','.join(map(str, replica.isr))}" if replica.leads else ""
-    return f"{replica.role}, epoch {replica.epoch}{isr}"
+    return _Role(f"{replica.role}, epoch {replica.epoch}{isr}", replica.leads)

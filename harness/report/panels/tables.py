@@ -6,6 +6,7 @@ to it. `past` gives the state there. A table sets what each node believed beside
 
 from collections import Counter
 from collections.abc import Callable, Sequence
+from itertools import groupby
 from typing import Any, NamedTuple, TypeVar
 
 from fencepost.harness.analysis.causes.subject import Subject
@@ -43,20 +44,15 @@ def heading(group: Sequence[Moment]) -> dict[str, Any]:
 
 def distinct(moments: Sequence[Moment], state: Callable[[int], T]) -> list[tuple[list[Moment], T]]:
     """Return the state after each moment. Consecutive moments with the same state share it."""
-    found: list[tuple[list[Moment], T]] = []
-    for moment in moments:
-        now = state(moment.index)
-        if found and found[-1][1] == now:
-            found[-1][0].append(moment)
-        else:
-            found.append(([moment], now))
-    return found
+    return [(list(group), shared) for shared, group in groupby(moments, lambda moment: state(moment.index))]
 
 
 def table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
     """Return {title, columns: [`heading`], rows: [[name, [[text, style], ...]]]}, or None if it is empty."""
-    columns = [column for column in distinct(moments, state) if column[1]][-_MAX_COLUMNS:]
-    names = list(dict.fromkeys(name for _, cells in reversed(columns) for name in cells))[:_MAX_ROWS]
+    filled = [(group, cells) for group, cells in distinct(moments, state) if cells]
+    columns = filled[-_MAX_COLUMNS:]
+    latest_first = dict.fromkeys(name for _, cells in reversed(columns) for name in cells)
+    names = list(latest_first)[:_MAX_ROWS]
     names.sort(key=lambda name: name == _LAST_COMMIT)
     rows = [[name, [cells.get(name, ("", "")) for _, cells in columns]] for name in names]
     headings = [heading(group) for group, _ in columns]
@@ -172,26 +168,48 @@ def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) ->
 
 
 def _belief(past: Past, node: int, before: int) -> Cell:
+    """Describe a node's role as it sees it: in the quorum or the ensemble, as the controller, or as a broker."""
     state = past.node(node).at(before - 1)
     if state.is_down:
         return "down", ""
-    quorum, parts, style = state.quorum, ["paused"] if state.is_paused else [], ""
+    quorum = state.quorum
+    parts = ["paused"] if state.is_paused else []
+    style = ""
     if quorum is not None:
-        voted = quorum.voted if isinstance(quorum, ev.RaftState) and quorum.state != "leader" else None
-        parts.append(f"{quorum.state} in epoch {state.quorum_epoch}" + (f", voted for {voted}" if voted else ""))
-        style = "leads" if quorum.state in ("leader", "leading") else ""
-    accepted = past.earlier(before, ev.RequestAccepted, node=node)
-    obeyed = next((one for one in accepted if one.controller_epoch is not None), None)
-    if state.claim is not None:
-        if quorum is None or quorum.state != "resigned":  # after resigning it can append nothing
-            role = "active" if quorum else f"controller in epoch {state.claim.controller_epoch}"
-            role, style = (f"{role}, but replaced", "wrong") if past.successor(node, before) else (role, "leads")
-            parts.append(role)
-    elif quorum is None and obeyed is not None and (state.start is None or obeyed.index > state.start.index):
-        parts.append(f"obeys {past.names(obeyed.from_)} in epoch {obeyed.controller_epoch}")
-        knew_better = (obeyed.local_controller_epoch or 0) > (obeyed.controller_epoch or 0)
-        parts += [f"knew epoch {obeyed.local_controller_epoch}"] if knew_better else []
-        style = "wrong" if knew_better or past.successor(obeyed.from_, obeyed.index) else ""
+        parts.append(f"{quorum.state} in epoch {state.quorum_epoch}")
+        if quorum.state in ("leader", "leading"):
+            style = "leads"
+        elif isinstance(quorum, ev.RaftState) and quorum.voted:
+            parts[-1] += f", voted for {quorum.voted}"
+    has_resigned = quorum is not None and quorum.state == "resigned"  # then it can append nothing
+    if state.claim is not None and not has_resigned:
+        role = "active" if quorum else f"controller in epoch {state.claim.controller_epoch}"
+        role, style = (f"{role}, but replaced", "wrong") if past.successor(node, before) else (role, "leads")
+        parts.append(role)
+    elif quorum is None and (obedience := _obedience(past, node, before)) is not None:
+        role, style = obedience
+        parts.append(role)
+    log = _metadata_log(past, node, before) if quorum else ""
+    return "; ".join(parts) + log, style
+
+
+def _obedience(past: Past, broker: int, before: int) -> Cell | None:
+    """Name the controller whose request a ZooKeeper-mode broker has last accepted since it started."""
+    accepted = past.earlier(before, ev.RequestAccepted, node=broker)
+    obeyed = next((request for request in accepted if request.controller_epoch is not None), None)
+    start = past.node(broker).at(before - 1).start
+    if obeyed is None or (start is not None and obeyed.index <= start.index):
+        return None
+    words = f"obeys {past.names(obeyed.from_)} in epoch {obeyed.controller_epoch}"
+    if (obeyed.local_controller_epoch or 0) > (obeyed.controller_epoch or 0):
+        return f"{words}; knew epoch {obeyed.local_controller_epoch}", "wrong"
+    return words, "wrong" if past.successor(obeyed.from_, obeyed.index) else ""
+
+
+def _metadata_log(past: Past, node: int, before: int) -> str:
+    """Return a further line about a node's metadata log, if it has one."""
+    if not past.all(ev.RaftAppend, node=node):
+        return ""
+    line = f"\nlog end {past.metadata_end(node, before)}"
     mark = past.last(before, ev.RaftHighWatermark, node=node)
-    log = f"\nlog end {past.metadata_end(node, before)}" if quorum and past.all(ev.RaftAppend, node=node) else ""
-    return "; ".join(parts) + log + (f", high watermark {mark.high_watermark}" if log and mark else ""), style
+    return line if mark is None else f"{line}, high watermark {mark.high_watermark}"

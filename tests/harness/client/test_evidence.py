@@ -27,5 +27,5 @@ def test_a_fetch_ends_the_stall_of_a_consumer_but_not_of_a_pipeline(sent: str, s
             recorder.client(time_us, OK, _EVENTS[api], 0, "input-0", {})
         events = recorder.events[-1:] if api in _EVENTS else []
         exchanges.append(Exchange(SimpleNamespace(broker_id=1), api, 0, time_us, events, time_us))
-    groups = _since_last_success(exchanges, recorder.events[-1], None)
+    groups = _since_last_success(exchanges, recorder.events[-1])
     assert [group[0].api for group in groups] == shown.split()
