@@ -9,7 +9,7 @@ late, or the service is killed, stopped or paused around it.
 import math
 from collections.abc import Iterator
 
-from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Case, Likelihood, Row
 from fencepost.harness.application.sweep.reach import work_in
 from fencepost.harness.application.sweep.target import Blow, Target
 from fencepost.histories.durations import rough_duration
@@ -36,6 +36,8 @@ def of_calls(target: Target) -> Iterator[Case]:
                     likelihood=blow.likelihood,
                     is_required=place == "1",
                 )
+                if place == "1" and blow.column == RETRIABLE_LONG:
+                    yield from target.ends_during(name, blow, occurrence)
 
 
 def _occurrences(target: Target, dependency: str) -> dict[str, int]:
@@ -68,7 +70,7 @@ def _blows(target: Target, dependency: str, call: str) -> Iterator[Blow]:
     once = lasting | {"times": 1}
     faults = {
         "retriable-once": (f"{call} is refused", once | {"kind": RefuseCalls.name}),
-        "retriable-long": (f"{call} and all others are refused for {time}", lasting | {"kind": RefuseCalls.name}),
+        RETRIABLE_LONG: (f"{call} and all others are refused for {time}", lasting | {"kind": RefuseCalls.name}),
         "lost": (f"the answer to {call} is lost", once | {"kind": LoseAnswers.name}),
         "late": (f"the answer to {call} is {time} late", once | {"kind": SlowCalls.name, "delay_us": target.long_us}),
     }

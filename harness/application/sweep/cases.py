@@ -22,9 +22,11 @@ class Row(NamedTuple):
     has_columns: bool = False
 
 
+#: The case in which a step fails for long with an error that a client retries.
+RETRIABLE_LONG = "retriable-long"
 #: What can become of a request or a call: each heading with its two cases.
 COLUMNS = {
-    "retriable": ("retriable-once", "retriable-long"),
+    "retriable": ("retriable-once", RETRIABLE_LONG),
     "applied": ("applied-once", "applied-long"),
     "abortable": ("abortable-once", "abortable-long"),
     "final": ("final-once", "final-long"),

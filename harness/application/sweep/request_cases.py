@@ -14,7 +14,7 @@ from dataclasses import replace
 from fencepost.harness.application.deployment.script import Action
 from fencepost.harness.application.running.plan import Run
 from fencepost.harness.application.sweep import scripts
-from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Row
+from fencepost.harness.application.sweep.cases import RETRIABLE_LONG, Area, Case, Likelihood, Row
 from fencepost.harness.application.sweep.requests import Request
 from fencepost.harness.application.sweep.target import BEYOND_US, Blow, Fault, Target
 from fencepost.harness.wire.error_cases import ErrorCase, ErrorClass
@@ -54,6 +54,8 @@ def at_work(target: Target, request: Request) -> Iterator[Case]:
             run = target.run(scripts.busy([blow.aimed(target.hosts(), 1 if period_us else occurrence)], period_us))
         case = replace(_case(request, blow, run), fallback=fallback)
         yield replace(case, likelihood=blow.likelihood, is_required=True) if is_work else case
+        if request.title == "Produce" and blow.column == RETRIABLE_LONG:
+            yield from target.ends_during(request.subject, blow)
 
 
 def at_start(target: Target, request: Request) -> Iterator[Case]:

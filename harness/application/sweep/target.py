@@ -20,12 +20,12 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import scripts
-from fencepost.harness.application.sweep.cases import Area, Likelihood
+from fencepost.harness.application.sweep.cases import Area, Case, Likelihood, Row
 from fencepost.harness.application.sweep.reach import work_in
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.event import INVOKE
 from fencepost.histories.vocabulary import AppCommit, AppInitProducer, AppJoin
-from fencepost.nemesis.core.events import APPLICATION, EXITED
+from fencepost.nemesis.core.events import APPLICATION, EXITED, FAULT_BEGAN
 
 Fault = dict[str, Any]
 #: The longest default of the timeouts that clients do not send, such as default.api.timeout.ms.
@@ -37,6 +37,7 @@ _MOST_TIMEOUT_US = 900_000_000
 #: More frequent commits come during a batch of input by themselves.
 _LEAST_PERIOD_US = 400_000
 BEYOND_US = 5_000_000
+_KILL: Fault = {"kind": "kill", "duration": "200ms"}
 
 
 class Blow(NamedTuple):
@@ -145,12 +146,35 @@ class Target:
         exited = {"point": EXITED, "peers": list(hosts), "delay": "200ms"}
         return {"kind": "shutdown", "duration_us": self.service.command.grace_us, "until": exited}
 
+    def ends_during(self, output: str, refusal: Blow, occurrence: int = 1) -> Iterator[Case]:
+        """Yield a kill and a stop while a topic or dependency refuses its work, which loses what waits in memory.
+
+        A client that retries without a limit hides an early commit from each of these faults alone.
+        """
+        if not self.keeps_position:
+            return
+        hosts, name = self.hosts(), "refusal"
+        length_us = self.long_us + self.service.command.grace_us + BEYOND_US
+        refused = refusal.aimed(hosts, occurrence) | {"name": name, "duration_us": length_us}
+        when = {"point": FAULT_BEGAN, "after": name, "delay_us": self.long_us}
+        aims = {host: {"target": f"node {host}", "at_point": when} for host in hosts}
+        kills, stops = [_KILL | aims[host] for host in hosts], [self.stop([host]) | aims[host] for host in hosts]
+        for column, verb, ends in (("kill", "is killed", kills), ("stop", "gets SIGTERM", stops)):
+            yield Case(
+                row=Row(self.name, f"blocked:{output}"),
+                column=column,
+                what=f"it {verb} after {output} has been unavailable for {rough_duration(self.long_us)}",
+                area=refusal.area,
+                run=self.run_at_work([refused, *ends]),
+                likelihood=Likelihood.HIGH,
+            )
+
     def interruptions(self, step: str, points: tuple[str, str], hosts: Sequence[int]) -> Iterator[Blow]:
         """Yield a kill, a stop and a pause, before and after a step. In a group, another instance takes over."""
         pause_us, instances = self.expiry_us, 2 if self.times_of("assigned") else 1
         for side, point in zip(("before", "after"), points, strict=True):
             if self.keeps_position:
-                kill = {"kind": "kill", "target": "peer", "duration": "200ms"}
+                kill = _KILL | {"target": "peer"}
                 yield Blow(f"kill-{side}", f"it is killed {side} {step}", Area.RESTART, kill, point, Likelihood.HIGH)
                 stop = self.stop(hosts) | {"target": "peer"}
                 yield Blow(f"stop-{side}", f"it gets SIGTERM {side} {step}", Area.RESTART, stop, point)

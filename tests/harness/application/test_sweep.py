@@ -87,6 +87,7 @@ def test_the_cases_follow_from_the_requests(planned: Planned) -> None:
     assert {"Produce:numbered/final-long", "OffsetCommit:numbering/abortable-once", "input:orders/aborted"} < {
         *planned.cases
     }
+    assert [name for name in planned.cases if "blocked" in name] == ["blocked:numbered/kill", "blocked:numbered/stop"]
     assert not {"Produce:numbered/abortable-once", "input:orders/tombstone", "JoinGroup:numbering/lost"} & {
         *planned.cases
     }
@@ -222,14 +223,14 @@ def test_each_mistake_fails_a_case_that_the_careful_service_passes(fencepost: Co
     assert [one["verdict"] for one in results] == ["invalid", "valid"]
 
 
-#: Its argument is the kind of input of which it dies.
+#: Its argument is the kind of input of which it dies. With `blocked`, it commits after a flush that has timed out.
 FRAGILE = """
 import asyncio, json, os, sys
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 
 async def main(mistake, servers=os.environ["KAFKA_BOOTSTRAP_SERVERS"]):
     settings = {"group_id": "g", "enable_auto_commit": False}
-    producer, expected = AIOKafkaProducer(bootstrap_servers=servers), {}
+    producer, expected = AIOKafkaProducer(bootstrap_servers=servers, enable_idempotence=True), {}
     async with producer, AIOKafkaConsumer("orders", bootstrap_servers=servers, **settings) as consumer:
         while True:
             batches = await consumer.getmany(timeout_ms=500)
@@ -242,7 +243,7 @@ async def main(mistake, servers=os.environ["KAFKA_BOOTSTRAP_SERVERS"]):
                 assert mistake != "empty" or record.value
                 expected[record.partition] = record.offset + 1
                 await producer.send("numbered", record.value, record.key)
-            await producer.flush()
+            await asyncio.wait([asyncio.create_task(producer.flush())], timeout=10 if mistake == "blocked" else None)
             if batches:
                 await consumer.commit()
 
@@ -256,6 +257,14 @@ def test_each_kind_of_input_fails_only_the_service_that_cannot_take_it(fencepost
     Path("service.py").write_text(FRAGILE)
     options = ("--brokers", "1", "--controllers", "1", "--expect", "each", "--jobs", "1", "--case", kind)
     assert [sweep(fencepost, *options, switch=one)["verdict"] for one in (kind, "none")] == ["invalid", "valid"]
+
+
+@pytest.mark.soak
+def test_a_commit_of_blocked_output_shows_only_when_the_service_ends(fencepost: Command) -> None:
+    Path("service.py").write_text(FRAGILE)
+    options = (*SMALL, "--case", "blocked", "--case", "Produce/late")
+    states = [[case["state"] for case in sweep(fencepost, *options, switch=one)["cases"]] for one in ("blocked", "no")]
+    assert states == [["failed", "failed", "passed"], ["passed"] * 3]
 
 
 @pytest.mark.soak
