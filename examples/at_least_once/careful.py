@@ -17,7 +17,8 @@ COMMON = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level
 
 stopping, errors = threading.Event(), []
 signal.signal(signal.SIGTERM, lambda *_: stopping.set())
-producer = Producer(COMMON | {"enable.idempotence": True})
+# librdkafka can report a refused first batch as delivered if a second is in flight.
+producer = Producer(COMMON | {"enable.idempotence": True, "max.in.flight": 1})
 consumer = Consumer(COMMON | {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
 
 with closing(consumer):

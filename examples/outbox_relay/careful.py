@@ -17,6 +17,7 @@ producer = Producer(
         "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
         "log_level": 0,
         "enable.idempotence": True,
+        "max.in.flight": 1,  # librdkafka can report a refused first batch as delivered if a second is in flight
         "reconnect.backoff.max.ms": 500,
     }
 )

@@ -27,6 +27,8 @@ from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import ACKS_ALL
 
 _NOT_ONE_TO_ONE = "If it is meant to filter or to fan out, use --expect baseline"
+#: Errors of Produce that a client retries without reporting them. The batch was not appended.
+_RETRIED = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "UNKNOWN_TOPIC_OR_PARTITION", "KAFKA_STORAGE_ERROR")
 
 
 def _partition_of(reader: ApplicationReader, record: Stored) -> Partition:
@@ -135,6 +137,11 @@ def skipped(
         for send in each.sends
         if send in reader.contents and name in reader.contents[send].ids
     ]
+    if tried and _overtaken_ids(reader, sinks).issuperset(inputs):
+        return Party.APPLICATION_OR_LIBRARY.blamed(
+            "its output got a retriable error, and the broker accepted a later batch of the new producer in its place",
+            "Set max.in.flight.requests.per.connection=1",
+        ), tried[-1].events
     if record is None and name in (reader.facts.accepted_ids or ()) and not any(one.is_acknowledged for one in tried):
         return Party.APPLICATION.blamed(
             f"it answered the request with success, but its record was never {'acknowledged' if tried else 'sent'}",
@@ -164,6 +171,24 @@ def skipped(
             return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
         return Party.APPLICATION.blamed("the group committed past it, but no consumer had fetched it"), ()
     return _after_delivery(reader, [one for one in inputs.values() if one is not None], worked_to)
+
+
+def _overtaken_ids(reader: ApplicationReader, sinks: list[str]) -> set[str]:
+    """Return the ids whose last attempt was overtaken by the first batch that a partition took from its producer.
+
+    A partition accepts any sequence number from a producer that it does not know (KAFKA-15591).
+    """
+    is_overtaken: dict[str, bool] = {}
+    for partition in reader.of_topics(sinks):
+        accepted = [send.sequenced for send in partition.sends if send.sequenced and send.is_acknowledged]
+        firsts = {one.producer_id: one for one in reversed(accepted)}
+        for send in partition.sends:
+            if (own := send.sequenced) is not None and send in reader.contents:
+                first = firsts.get(own.producer_id, own)
+                is_retried = send.answer is not None and send.answer.error in _RETRIED
+                is_behind = own.epoch == first.epoch and own.sequence < first.sequence
+                is_overtaken |= dict.fromkeys(filter(None, reader.contents[send].ids), is_retried and is_behind)
+    return {name for name in is_overtaken if is_overtaken[name]}
 
 
 def _was_passed_by_reset(partition: Partition, offset: int) -> bool:

@@ -116,6 +116,11 @@ def _began_new_epoch(bug: Suspect, traffic: _Traffic) -> Suspect:
     return bug._replace(subjects=sorted({topic_of(one.key) for one in bumped}))
 
 
+def _had_failed_first_batch(bug: Suspect, traffic: _Traffic) -> Suspect:
+    failed = [one for one in traffic.writes if one.error and one.producer and one.producer[2] == 0]
+    return bug._replace(subjects=sorted({topic_of(one.key) for one in failed}))
+
+
 def _had_failed_write(bug: Suspect, traffic: _Traffic) -> Suspect:
     return bug._replace(subjects=sorted({topic_of(one.key) for one in traffic.writes if one.error}))
 
@@ -168,6 +173,13 @@ _SIGNS: dict[Suspect, Callable[[Suspect, _Traffic], Suspect]] = {
         (rules.TWICE.name, rules.REPEATED.name),
         needs_proof=True,
     ): _began_new_epoch,
+    Suspect(
+        "librdkafka-implicit-ack",
+        "librdkafka",
+        "reports a refused first batch as delivered when the next one succeeds",
+        "Set max.in.flight=1",
+        (rules.SKIPPED.name,),
+    ): _had_failed_first_batch,
     Suspect(
         "kafkajs-sequence",
         "KafkaJS",

@@ -75,6 +75,11 @@ def test_a_bug_of_sequence_numbers_needs_a_troubled_write(bug: str) -> None:
     assert named(bug, {}, Run().produce("a", producer=[7, 0, 0])) == []
 
 
+def test_an_implicit_acknowledgement_needs_a_failed_first_batch() -> None:
+    first, later = (Run().produce("a", FAIL, producer=[7, 0, one], error="NOT_ENOUGH_REPLICAS") for one in (0, 1))
+    assert [named("rdkafka", {}, run) for run in (first, later)] == [["librdkafka-implicit-ack"], []]
+
+
 @pytest.mark.soak
 def test_aiokafka_is_named_and_accepted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]

@@ -350,3 +350,20 @@ def test_one_output_does_not_stand_for_two_requests_with_one_id(accepted: str, u
     facts = {"pipelines": [["", "out"]], "accepted_ids": list(accepted), "unsure_ids": list(unsure)}
     assert ["have the same id" in gap for gap in Run().produce("ab").check(**facts).gaps] == [True]
     assert Run().produce("a").check(**facts).verdict == "invalid"
+
+
+@pytest.mark.parametrize(
+    ("error", "written", "producer", "may_be_library"),
+    [
+        ("NOT_LEADER_OR_FOLLOWER", "bc", [7, 0, 1], True),
+        ("NOT_LEADER_OR_FOLLOWER", "c", [7, 0, 1], False),
+        ("NOT_LEADER_OR_FOLLOWER", "bc", [7, 1, 0], False),
+        ("TOPIC_AUTHORIZATION_FAILED", "bc", [7, 0, 1], False),
+    ],
+)
+def test_the_library_is_suspected_only_if_all_skipped_output_was_overtaken(
+    error: str, written: str, producer: list[int], may_be_library: bool
+) -> None:
+    run = pipeline().produce("a", FAIL, None, producer=[7, 0, 0], error=error).produce(written, producer=producer)
+    (violation,) = run.commit(3).check().violations
+    assert ("client library" in violation.message) == may_be_library
