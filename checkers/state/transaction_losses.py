@@ -9,7 +9,7 @@ The disagreement ends when the id commits a transaction in an epoch that it had 
 its older records is still open in the partitions concerned. The loss explains nothing that begins after that.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER
@@ -58,7 +58,10 @@ class Subject(NamedTuple):
 
     def partitions(self, state: SharedState) -> list[str]:
         """Return all places that it names."""
-        places = [*self.places, *(self.offset or ())[:1]]
+        places = list(self.places)
+        if self.offset is not None:
+            partition, _ = self.offset
+            places.append(partition)
         if self.position is not None:
             places += self.position.partition, state.metadata.home(OFFSETS_TOPIC, self.position.group)
         return places
@@ -69,17 +72,16 @@ def over_by(state: SharedState, transaction: Transaction) -> int:
 
     A coordinator lets the next transaction of an id commit only after that.
     """
-    return next(
-        (
-            each.completion.index
-            for each in state.transactions.all
-            if each.id == transaction.id
-            and each.completion.type == OK
-            and each.completion.sends
-            and each.invocation.index > transaction.completion.index
-        ),
-        NEVER,
-    )
+    following = next(_commits_after(state, transaction.id, transaction.completion), None)
+    return NEVER if following is None else following.completion.index
+
+
+def _commits_after(state: SharedState, transactional_id: str, event: Event) -> Iterator[Transaction]:
+    """Yield the id's transactions that began after the event, and committed some records."""
+    for transaction in state.transactions.all:
+        is_later = transaction.id == transactional_id and transaction.invocation.index > event.index
+        if is_later and transaction.completion.type == OK and transaction.completion.sends:
+            yield transaction
 
 
 def loss_behind(state: SharedState, subject: Subject) -> Cause | None:
@@ -96,6 +98,7 @@ def loss_behind(state: SharedState, subject: Subject) -> Cause | None:
 
 
 def _has_hit(state: SharedState, subject: Subject, partition: PartitionLedger, loss: KnownLoss) -> bool:
+    """Whether a loss took something of the subject. `loss.start` is the new leader's log, which lacks its entries."""
     start, position = loss.start, subject.position
     if any(subject.offset == (partition.key, entry.offset) for entry in loss.entries):
         return True
@@ -106,16 +109,19 @@ def _has_hit(state: SharedState, subject: Subject, partition: PartitionLedger, l
             return True
     if subject.ids and not state.timeline.header.offers(ev.TxnStateWritten.F):
         return True  # The history does not show what was written for an id.
-    return any(
-        each.partition is partition
-        and each.replicated is not None
-        and each.event.index < over
-        and start.follows(each.entry)
-        and not start.holds(each.entry)
-        for key, over in subject.ids.items()
-        if not _has_recovered(state, key, start.event, subject)
-        for each in _written_for(state, key)
-    )
+    for transactional_id, end_index in subject.ids.items():
+        if _has_recovered(state, transactional_id, start.event, subject):
+            continue
+        for written in _written_for(state, transactional_id):
+            matters = written.partition is partition and written.event.index < end_index
+            if matters and written.replicated is not None and _is_lost(written, loss):
+                return True
+    return False
+
+
+def _is_lost(written: Written, loss: KnownLoss) -> bool:
+    """Whether an entry was written before the new leader took over, and that leader does not have it."""
+    return loss.start.follows(written.entry) and not loss.start.holds(written.entry)
 
 
 def _has_moved(state: SharedState, position: Position, loss: KnownLoss) -> bool:
@@ -132,41 +138,51 @@ def _has_rewound(state: SharedState, position: Position, loss: KnownLoss) -> boo
     """
     if position.repeated_at is None or all(entry.offset < position.offset for entry in loss.entries):
         return False
-    key = position.partition
-    return not any(
-        not loss.start.holds(entry) and not loss.start.follows(entry)
-        for each in state.transactions.all
-        if (did := each.completion).type == OK and did.group == position.group and did.index < position.repeated_at
-        if key in did.offsets
-        for poll in did.polls
-        for offset, record in poll.get(key, ())
-        for _, entry in state.ledger.written(key, record)
-        if entry.offset == offset
-    )
+    for transaction in state.transactions.all:
+        end = transaction.completion
+        is_earlier_commit = end.type == OK and end.index < position.repeated_at
+        is_of_input = is_earlier_commit and end.group == position.group and position.partition in end.offsets
+        if is_of_input and _has_polled_after(state, transaction, position.partition, loss):
+            return False
+    return True
+
+
+def _has_polled_after(state: SharedState, transaction: Transaction, partition: str, loss: KnownLoss) -> bool:
+    """Whether a transaction has read a record that was written after the loss."""
+    for poll in transaction.completion.polls:
+        for offset, record in poll.get(partition, ()):
+            for _, entry in state.ledger.written(partition, record):
+                if entry.offset == offset and not loss.start.holds(entry) and not loss.start.follows(entry):
+                    return True
+    return False
 
 
 def _has_recovered(state: SharedState, transactional_id: str, loss: Event, subject: Subject) -> bool:
     """Whether the effect of a loss on the id had ended before the events that the finding rests on."""
+    # The highest epoch of each producer id before the loss.
     used: dict[int, int] = {}
     for each in _written_for(state, transactional_id):
         if each.event.index < loss.index:
             used[each.producer_id] = max(each.producer_epoch, used.get(each.producer_id, -1))
-    commits = (
-        each
-        for each in state.transactions.all
-        if each.id == transactional_id and loss.index < each.invocation.index and each.completion.index < subject.since
-        if each.completion.type == OK and each.completion.sends
-        if each.completion.producer_epoch > used.get(each.completion.producer_id, -1)
-    )
-    clean = next(commits, None)
-    return clean is not None and not any(
-        record.verdict is None
-        and record.event.index < clean.invocation.index
-        and record.partition.is_committed(record.entry)
-        and not {record.partition.key, record.partition.topic}.isdisjoint(subject.places)
-        and (record.final_marker is None or record.final_marker.event.index >= subject.since)
-        for record in state.transaction_logs.appended_for(transactional_id)
-    )
+    for commit in _commits_after(state, transactional_id, loss):
+        end = commit.completion
+        if end.index < subject.since and end.producer_epoch > used.get(end.producer_id, -1):
+            return not _has_older_open_record(state, commit, subject)
+    return False
+
+
+def _has_older_open_record(state: SharedState, commit: Transaction, subject: Subject) -> bool:
+    """Whether a record of the same id from before this commit still lacked its marker when the finding began."""
+    for record in state.transaction_logs.appended_for(commit.id):
+        is_marker = record.verdict is not None
+        if is_marker or record.event.index >= commit.invocation.index:
+            continue
+        partition = record.partition
+        is_concerned = partition.key in subject.places or partition.topic in subject.places
+        was_open = record.final_marker is None or record.final_marker.event.index >= subject.since
+        if is_concerned and was_open and partition.is_committed(record.entry):
+            return True
+    return False
 
 
 def _written_for(state: SharedState, transactional_id: str) -> list[Written]:

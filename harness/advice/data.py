@@ -35,7 +35,7 @@ def advice_data(advice: Advice, times: int) -> dict[str, Any]:
 
     times: the factor by which times were shortened.
     """
-    table, plan, away = advice.table, advice.plan, OutageStats()
+    table, away = advice.table, OutageStats()
     for name, row in table.items():
         if name in _SINGLE:
             for outcome in row.outcomes:
@@ -45,18 +45,20 @@ def advice_data(advice: Advice, times: int) -> dict[str, Any]:
         "rows": rows_data(table, times),
         "mildest_loss": next((name for name, row in table.items() if row.loss), None),
         "groups": [_group(group, times) for group in advice.groups],
-        "gates": None
-        if advice.gate_verdict is None
-        else {
-            "verdict": advice.gate_verdict,
-            "must_survive": {name: table[name].verdict for name in plan.must_survive},
-            "must_stay_writable": {name: table[name].writable for name in plan.must_stay_writable},
-        },
+        "gates": None if advice.gate_verdict is None else _gates(advice),
         "threats": [_threat(advice, name, row) for name, row in table.items() if ROWS[name].threat],
         "facts": [_fact(fact) for fact in advice.deployment.facts],
         "away": away.to_data(),
         "other_rules": advice.other_rules,
         "interrupted": advice.interrupted,
+    }
+
+
+def _gates(advice: Advice) -> dict[str, Any]:
+    return {
+        "verdict": advice.gate_verdict,
+        "must_survive": {name: advice.table[name].verdict for name in advice.plan.must_survive},
+        "must_stay_writable": {name: advice.table[name].writable for name in advice.plan.must_stay_writable},
     }
 
 
@@ -95,6 +97,7 @@ def _fact(fact: Fact) -> dict[str, Any]:
 
 
 def _loss(row: RowResult, loss: DataLoss | None) -> str | None:
+    """Name a row's loss. A loss that was seen is certain; its absence is not if the row has gaps."""
     if not loss and row.evidence.reasons:
         return "unknown"
     return None if loss is None else _LOSSES[loss]

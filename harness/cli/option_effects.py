@@ -53,9 +53,7 @@ def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list
             if is_plain
             else f"--transaction-version: the workload of {schedule} has no transactions; add --workload transactions"
         )
-    if spec.workload is not None and not any(
-        each["f"] in _JOINS or (each["f"] == "txn" and "topics" in each) for each in spec.workload
-    ):
+    if spec.workload is not None and not any(map(_joins_group, spec.workload)):
         for given in consumer_options(options)[1]:
             if given.name in _OF_MEMBERS:
                 raise InputError(
@@ -68,3 +66,7 @@ def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list
     if origin == "--producer-property" and options["producer_property"]:
         raise InputError(f"{origin} {_TRANSACTIONAL_ID}: --workload plain has no transactions; leave one of them out")
     return [f"{origin}: {_TRANSACTIONAL_ID} has no effect, because --workload plain has no transactions"]
+
+
+def _joins_group(operation: dict[str, Any]) -> bool:
+    return operation["f"] in _JOINS or (operation["f"] == "txn" and "topics" in operation)

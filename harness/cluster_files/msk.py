@@ -29,7 +29,7 @@ from fencepost.harness.cluster_files.description import (
     topic_settings,
 )
 from fencepost.harness.cluster_files.facts import FactName
-from fencepost.harness.cluster_files.hcl import Block, NotKnown, as_text
+from fencepost.harness.cluster_files.hcl import Block, Expression, NotKnown, as_text
 from fencepost.harness.cluster_files.images import release_in
 from fencepost.harness.cluster_files.positions import file_of
 from fencepost.harness.cluster_files.slots import Limits, NodeGroup, Slot, Syntax, lines_slot
@@ -80,7 +80,9 @@ _MODULES = {
         "broker_node_instance_type",
         "configuration_server_properties",
     ),
-    "msk-apache-kafka-cluster": _Names("broker_per_zone", "subnet_ids", "broker_instance_type", "properties", True),
+    "msk-apache-kafka-cluster": _Names(
+        "broker_per_zone", "subnet_ids", "broker_instance_type", "properties", per_zone=True
+    ),
 }
 #: The resource of a topic -> its attributes for the partitions and the settings.
 _TOPICS = {"aws_msk_topic": ("partition_count", "configs"), "kafka_topic": ("partitions", "config")}
@@ -91,14 +93,16 @@ def read_msk(files: Sequence[tuple[Path, str]]) -> Description | None:
 
     Raises PropertyError for invalid HCL, for several clusters, and for a value that matters and is not in the files.
     """
+    # It evaluates expressions. `given` has the blocks of these files, and `blocks` those of their whole folder.
     module = Module(files)
     clusters = _clusters(module.given)
     if not clusters:
         return None
     if len(clusters) > 1:
+        (first, _), (second, _), *_ = clusters
         raise PropertyError(
-            f"{clusters[1][0].origin}: a second MSK cluster ({clusters[1][0].labels[-1]}, after "
-            f"{clusters[0][0].labels[-1]}); give the file of one cluster"
+            f"{second.origin}: a second MSK cluster ({second.labels[-1]}, after {first.labels[-1]}); "
+            "give the file of one cluster"
         )
     description = Description(is_whole=True, platform=Platform.MSK)
     description.note_managed("Amazon MSK", *_MANAGED)
@@ -112,17 +116,12 @@ def read_msk(files: Sequence[tuple[Path, str]]) -> Description | None:
 
 
 def _clusters(blocks: Block) -> list[tuple[Block, _Names]]:
-    return [
-        *((block, _RESOURCE) for block in blocks.inner("resource", "aws_msk_cluster")),
-        *(
-            (block, names)
-            for block in blocks.inner("module")
-            for part, names in _MODULES.items()
-            if "source" in block.attributes
-            and part in block.attributes["source"].word()
-            and "serverless" not in block.attributes["source"].word()
-        ),
-    ]
+    clusters = [(block, _RESOURCE) for block in blocks.inner("resource", "aws_msk_cluster")]
+    for block in blocks.inner("module"):
+        source = block.attributes["source"].word() if "source" in block.attributes else ""
+        if "serverless" not in source:
+            clusters += [(block, names) for part, names in _MODULES.items() if part in source]
+    return clusters
 
 
 def _count(module: Module, block: Block, name: str, high: int = 1000) -> int | None:
@@ -134,7 +133,7 @@ def _count(module: Module, block: Block, name: str, high: int = 1000) -> int | N
 
 
 def _read_cluster(module: Module, cluster: Block, names: _Names, description: Description) -> None:
-    source, group = file_of(cluster.origin), [*cluster.inner("broker_node_group_info"), cluster][0]
+    group = next(iter(cluster.inner("broker_node_group_info")), cluster)  # a module has no such inner block
     version, brokers = module.get(cluster, "kafka_version", as_text), _count(module, cluster, names.brokers)
     description.release = release_in(version or "")
     if names.per_zone:
@@ -147,34 +146,45 @@ def _read_cluster(module: Module, cluster: Block, names: _Names, description: De
     except NotKnown:
         is_express = False
     is_tiered = (module.get(cluster, "storage_mode", as_text) or "").upper() == "TIERED"
-    defaults = {
-        REPLICATION: min(zones, brokers, 3),
-        MIN_ISR: 2 if zones > 2 else 1,
-        UNCLEAN: not (is_tiered or is_express),
-        AUTO_CREATE: False,
-        **dict.fromkeys((OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION), min(brokers, 3)),
-    }
     own, slot = _configuration(module, cluster, names, description.notes)
-    settings = [*(Property(name, as_text(value), _SERVICE) for name, value in defaults.items()), *own]
+    settings = _defaults(zones, brokers, has_unclean_elections=not (is_tiered or is_express)) + own
     size = None if names.per_zone else Property(names.brokers, str(brokers), cluster.attributes[names.brokers].origin)
     description.groups.append(NodeGroup(cluster.origin, settings, slot, size=size))
     description.limits = Limits(zones, _FIXED_FOR_EXPRESS if is_express else _FIXED)
-    description.unmodelled += [
-        Property(name, "true", cluster.origin)
-        for name, is_on in ((TIERED_BROKERS, is_tiered), (MSK_EXPRESS, is_express))
-        if is_on
-    ]
-    is_kraft = "kraft" in version.lower() or (version_of(version) or (0, 0)) >= (4, 0)
-    members = [(number, "broker" if is_kraft else "", settings) for number in range(1, brokers + 1)]
-    first = max(_FIRST_CONTROLLER_ID, brokers + 1)
-    members += [(first + number, "controller", settings) for number in range(_QUORUM if is_kraft else 0)]
-    description.nodes, description.zookeepers = counted_nodes(source, members), None if is_kraft else _QUORUM
+    if is_tiered:
+        description.unmodelled.append(Property(TIERED_BROKERS, "true", cluster.origin))
+    if is_express:
+        description.unmodelled.append(Property(MSK_EXPRESS, "true", cluster.origin))
+    _add_nodes(file_of(cluster.origin), version, brokers, settings, description)
     spread_over_zones(description, zones, cluster.origin)
-    description.notes.append(
-        f"{source}: MSK is assumed to run {_QUORUM} "
-        + ("controllers with the brokers' configuration" if is_kraft else "ZooKeeper servers")
-        + ", spread over the zones"
-    )
+
+
+def _defaults(zones: int, brokers: int, has_unclean_elections: bool) -> list[Property]:
+    defaults = {
+        REPLICATION: min(zones, brokers, 3),
+        MIN_ISR: 2 if zones > 2 else 1,
+        UNCLEAN: has_unclean_elections,
+        AUTO_CREATE: False,
+        OFFSETS_REPLICATION: min(brokers, 3),
+        TRANSACTIONS_REPLICATION: min(brokers, 3),
+    }
+    return [Property(name, as_text(value), _SERVICE) for name, value in defaults.items()]
+
+
+def _add_nodes(source: str, version: str, brokers: int, settings: list[Property], description: Description) -> None:
+    """Add the brokers, and the controllers or ZooKeeper servers that MSK runs for them."""
+    broker_ids = range(1, brokers + 1)
+    if "kraft" in version.lower() or (version_of(version) or (0, 0)) >= (4, 0):
+        first = max(_FIRST_CONTROLLER_ID, brokers + 1)
+        members = [(node_id, "broker", settings) for node_id in broker_ids]
+        members += [(node_id, "controller", settings) for node_id in range(first, first + _QUORUM)]
+        quorum = "controllers with the brokers' configuration"
+    else:
+        members = [(node_id, "", settings) for node_id in broker_ids]
+        description.zookeepers = _QUORUM
+        quorum = "ZooKeeper servers"
+    description.nodes = counted_nodes(source, members)
+    description.notes.append(f"{source}: MSK is assumed to run {_QUORUM} {quorum}, spread over the zones")
 
 
 def _length(value: Any) -> int:
@@ -208,26 +218,17 @@ def _zones(module: Module, group: Block, name: str, brokers: int, notes: list[st
 def _configuration(
     module: Module, cluster: Block, names: _Names, notes: list[str]
 ) -> tuple[list[Property], Slot | None]:
-    """The user's settings, and the slot for more. A configuration counts only if the cluster refers to it."""
+    """Return the user's settings, and their slot: the place where a patch would add more.
+
+    A configuration counts only if the cluster refers to it.
+    """
 
     def properties(text: Any) -> list[Property]:
         if isinstance(text, Text):
             return parse_properties(text.in_place, text.source)
         return parse_properties(as_text(text), f"the server_properties of {cluster.origin},")
 
-    reference = next(
-        (info.attributes.get("arn") for info in cluster.inner("configuration_info")),
-        cluster.attributes.get("configuration_arn"),
-    )
-    if cluster.inner("dynamic", "configuration_info"):
-        reference = next(
-            (
-                content.attributes.get("arn")
-                for block in cluster.inner("dynamic", "configuration_info")
-                for content in block.inner("content")
-            ),
-            None,
-        )
+    reference = _configuration_arn(cluster)
     if reference is None:
         notes += [
             NoEffect(
@@ -252,6 +253,16 @@ def _configuration(
     ]
     settings = module.get(found[-1], "server_properties", properties) or []
     return settings, lines_slot(settings)
+
+
+def _configuration_arn(cluster: Block) -> Expression | None:
+    """Return the expression with which a cluster refers to its configuration."""
+    if dynamic := cluster.inner("dynamic", "configuration_info"):
+        contents = [content for block in dynamic for content in block.inner("content")]
+        return contents[0].attributes.get("arn") if contents else None
+    if infos := cluster.inner("configuration_info"):
+        return infos[0].attributes.get("arn")
+    return cluster.attributes.get("configuration_arn")
 
 
 def _new_slot(module: Module, cluster: Block, names: _Names) -> Slot | None:

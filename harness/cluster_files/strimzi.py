@@ -47,6 +47,8 @@ _IGNORED = (
     "controller.quorum.voters",
 )
 _ROLES = ("broker", "controller")
+#: A node's id, its roles as in process.roles (empty on ZooKeeper), and its settings.
+_Member = tuple[int, str, list[Property]]
 
 
 def own_resources(documents: Sequence[Any]) -> list[Any]:
@@ -68,19 +70,7 @@ def read_strimzi(documents: Sequence[Any]) -> Description:
         )
     description = Description()
     if clusters:
-        own = (None, name_of(clusters[0]))
-        others = [
-            one
-            for one in found
-            if one is not clusters[0] and text_at(one, "metadata", "labels", "strimzi.io/cluster") not in own
-        ]
-        if others:
-            description.notes.append(
-                f"{origin_of(others[0])}: {len(others)} resources, first {name_of(others[0])}, "
-                f"are labelled for another cluster than {own[1]} and are left out"
-            )
-            left_out = set(map(id, others))
-            found = [one for one in found if id(one) not in left_out]
+        found = _of_cluster(clusters[0], found, description.notes)
     pools = [resource for resource in found if kind_of(resource) == "kafkanodepool"]
     if clusters:
         _read_cluster(clusters[0], pools, description)
@@ -90,44 +80,41 @@ def read_strimzi(documents: Sequence[Any]) -> Description:
     return description
 
 
+def _of_cluster(cluster: Any, found: list[Any], notes: list[str]) -> list[Any]:
+    """Return the resources that are not labelled for another cluster."""
+    own, others = [], []
+    for resource in found:
+        label = text_at(resource, "metadata", "labels", "strimzi.io/cluster")
+        if resource is cluster or label in (None, name_of(cluster)):
+            own.append(resource)
+        else:
+            others.append(resource)
+    if others:
+        notes.append(
+            f"{origin_of(others[0])}: {len(others)} resources, first {name_of(others[0])}, "
+            f"are labelled for another cluster than {name_of(cluster)} and are left out"
+        )
+    return own
+
+
 def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> None:
     source, kafka = cluster["kind"].source, at(cluster, "spec", "kafka")
     if not isinstance(kafka, dict):
         raise PropertyError(f"{origin_of(cluster)}: this Kafka resource has no spec.kafka; give the whole resource")
-    annotations = {
-        name: (text_at(cluster, "metadata", "annotations", f"strimzi.io/{name}") or "").lower()
-        for name in ("kraft", "node-pools")
-    }
-    on_zookeeper = at(cluster, "spec", "zookeeper") is not None and annotations["kraft"] != "enabled"
+    on_zookeeper = at(cluster, "spec", "zookeeper") is not None and _annotation(cluster, "kraft") != "enabled"
+    uses_pools = bool(pools) and _annotation(cluster, "node-pools") != "disabled"
     settings = _settings(kafka, description.notes)
-    members = (
-        list(_members(cluster, pools, settings, on_zookeeper, description))
-        if annotations["node-pools"] != "disabled"
-        else []
-    )
+    members = list(_members(cluster, pools, settings, on_zookeeper, description)) if uses_pools else []
     if not members:
-        replicas = count_at(kafka, "replicas", low=1)
-        if replicas is None:
-            raise PropertyError(
-                f"{origin_of(cluster)}: the nodes of {name_of(cluster)} are not here; give its "
-                "KafkaNodePool resources, too"
-            )
-        own = [*settings, *_log_directories(kafka)]
-        site = Site("kafka", origin_at(kafka, source), replicas, is_broker=True, is_voter=not on_zookeeper)
-        _add_site(site, kafka, cluster, description)
-        members = [(node_id, "" if on_zookeeper else "broker,controller", own) for node_id in range(replicas)]
-        if not on_zookeeper:
-            description.notes.append(
-                f"{source}: neither spec.zookeeper nor a KafkaNodePool is here; {replicas} nodes "
-                "that are both broker and controller are assumed"
-            )
+        members = _members_without_pools(cluster, settings, on_zookeeper, description)
     if not on_zookeeper:
         for role in _ROLES:
             if not any(role in roles for _, roles, _ in members):
                 raise PropertyError(f"{origin_of(cluster)}: no KafkaNodePool has the role {role}; give all pools")
     description.nodes, description.is_whole = counted_nodes(source, members), True
+    # A patch adds brokers only where that adds no controller.
     of_brokers = [pool["spec"] for pool in pools if list_at(pool, "spec", "roles") == ["broker"]]
-    if on_zookeeper and (not pools or annotations["node-pools"] == "disabled"):
+    if on_zookeeper and not uses_pools:
         of_brokers = [kafka]
     size = stated(of_brokers[0], "replicas") if of_brokers else None
     description.groups.append(
@@ -135,17 +122,47 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
     )
     description.platform = Platform.KUBERNETES
     if on_zookeeper:
-        description.zookeepers = count_at(cluster, "spec", "zookeeper", "replicas", low=1)
-        zookeeper = at(cluster, "spec", "zookeeper")
-        site = Site("zookeeper", origin_at(zookeeper, source), description.zookeepers or 3, is_voter=True)
-        _add_site(site, zookeeper, cluster, description)
-        description.note_managed("Strimzi", FactName.ENSEMBLE)
-        given = yaml_properties(mapping_at(cluster, "spec", "zookeeper", "config"))
-        description.zookeeper_properties = [item for item in given if item.name in (*zookeeper_fields(), *UNMODELLED)]
+        _add_zookeeper(cluster, source, description)
     description.release = release_in(text_at(kafka, "version") or text_at(cluster, "status", "kafkaVersion") or "")
     if at(kafka, "tieredStorage"):
         description.unmodelled.append(Property(TIERED_BROKERS, "true", origin_of(cluster)))
     _read_racks(kafka, description)
+
+
+def _annotation(cluster: Any, name: str) -> str:
+    return (text_at(cluster, "metadata", "annotations", f"strimzi.io/{name}") or "").lower()
+
+
+def _members_without_pools(
+    cluster: Any, settings: list[Property], on_zookeeper: bool, description: Description
+) -> list[_Member]:
+    """Return the nodes that spec.kafka.replicas counts."""
+    source, kafka = cluster["kind"].source, at(cluster, "spec", "kafka")
+    replicas = count_at(kafka, "replicas", low=1)
+    if replicas is None:
+        raise PropertyError(
+            f"{origin_of(cluster)}: the nodes of {name_of(cluster)} are not here; give its KafkaNodePool resources, too"
+        )
+    own = [*settings, *_log_directories(kafka)]
+    site = Site("kafka", origin_at(kafka, source), replicas, is_broker=True, is_voter=not on_zookeeper)
+    _add_site(site, kafka, cluster, description)
+    if not on_zookeeper:
+        description.notes.append(
+            f"{source}: neither spec.zookeeper nor a KafkaNodePool is here; {replicas} nodes "
+            "that are both broker and controller are assumed"
+        )
+    roles = "" if on_zookeeper else "broker,controller"
+    return [(node_id, roles, own) for node_id in range(replicas)]
+
+
+def _add_zookeeper(cluster: Any, source: str, description: Description) -> None:
+    description.zookeepers = count_at(cluster, "spec", "zookeeper", "replicas", low=1)
+    zookeeper = at(cluster, "spec", "zookeeper")
+    site = Site("zookeeper", origin_at(zookeeper, source), description.zookeepers or 3, is_voter=True)
+    _add_site(site, zookeeper, cluster, description)
+    description.note_managed("Strimzi", FactName.ENSEMBLE)
+    given = yaml_properties(mapping_at(cluster, "spec", "zookeeper", "config"))
+    description.zookeeper_properties = [item for item in given if item.name in (*zookeeper_fields(), *UNMODELLED)]
 
 
 def _settings(kafka: Any, notes: list[str]) -> list[Property]:
@@ -162,7 +179,7 @@ def _settings(kafka: Any, notes: list[str]) -> list[Property]:
 
 def _members(
     cluster: Any, pools: list[Any], settings: list[Property], on_zookeeper: bool, description: Description
-) -> Iterator[tuple[int, str, list[Property]]]:
+) -> Iterator[_Member]:
     """The nodes of the pools. Those without an id in the status of their pool get the lowest free ones."""
     known = [
         [count_at({"nodeIds": one}, "nodeIds", high=2**31 - 1) for one in list_at(pool, "status", "nodeIds")]
@@ -196,7 +213,7 @@ def _members(
 
 
 def _add_site(site: Site, spec: Any, cluster: Any, description: Description) -> None:
-    """Add the storage and the placement of a pool, of spec.kafka or of spec.zookeeper."""
+    """Add a site, a set of pods with the same storage and placement: a pool, spec.kafka or spec.zookeeper."""
     part = "zookeeper" if spec is at(cluster, "spec", "zookeeper") else "kafka"
     name = FactName.STORAGE if part == "kafka" else FactName.ZOOKEEPER_STORAGE
     places = {"persistent-claim": None, "ephemeral": "on emptyDir"}

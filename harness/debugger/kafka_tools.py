@@ -11,6 +11,7 @@ committed metadata. Differences from Kafka:
 
 import json
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from fencepost.harness.debugger.cluster_state import ClusterState, topic_in
 from fencepost.harness.debugger.transactions import coordinated
@@ -19,6 +20,7 @@ from fencepost.histories.partition_names import split_partition
 from fencepost.model.broker.groups.consumer.conversion import by_name
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.group import partition_name
 from fencepost.model.raft.metadata_log import LOG_FILE
 
@@ -36,6 +38,16 @@ TOOLS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "kafka-transactions": (("list", "describe"), ("--transactional-id",)),
     "kafka-metadata-quorum": (("describe", "--status", "--replication"), ()),
 }
+
+
+class _Partition(NamedTuple):
+    """One line of `kafka-topics --describe`."""
+
+    number: int
+    leader: int
+    replicas: Sequence[int]
+    isr: Sequence[int]
+    eligible: Sequence[int]
 
 
 def run_tool(state: ClusterState, tool: str, words: Sequence[str]) -> list[str]:
@@ -78,20 +90,8 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
 
     server: the broker whose view is shown; None for the committed metadata.
     """
-    known: dict[str, list[tuple[int, int, list[int], list[int], list[int]]]] = {}
     image = None if server is None else state.cluster.running_brokers()[server].image
-    if image is None:
-        for name in state.partitions:
-            one = state.partition(name)
-            topic, index = split_partition(name)
-            known.setdefault(topic, []).append(
-                (int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas)
-            )
-    else:
-        for (topic_id, place), view in sorted(image.partitions.items()):
-            known.setdefault(image.topic_names[topic_id], []).append(
-                (place, view.leader, list(view.replicas), list(view.isr), list(view.eligible_leader_replicas))
-            )
+    known = _partitions_by_topic(state, image)
     if only is not None and only not in known:
         raise InputError(f"kafka-topics --topic {only}: does not exist; there are {', '.join(sorted(known)) or 'none'}")
     in_quorum = isinstance(state.cluster, KRaftCluster)
@@ -100,7 +100,7 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
             topic_id, settings = state.topic(topic) if image is None else topic_in(image, topic)
             yield (
                 f"Topic: {topic}  TopicId: {topic_id.partition('@')[2]}  PartitionCount: {len(known[topic])}  "
-                f"ReplicationFactor: {len(known[topic][0][2])}  "
+                f"ReplicationFactor: {len(known[topic][0].replicas)}  "
                 f"Configs: {','.join(f'{name}={value}' for name, value in settings.items())}"
             )
             for place, leader, replicas, isr, eligible in known[topic]:
@@ -109,6 +109,21 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
                     f"Replicas: {_ids(replicas)}  Isr: {_ids(isr)}  "
                     + (f"Elr: {_ids(eligible)}  LastKnownElr: " if in_quorum else "Elr: N/A  LastKnownElr: N/A")
                 )
+
+
+def _partitions_by_topic(state: ClusterState, image: MetadataImage | None) -> dict[str, list[_Partition]]:
+    """Return the partitions in a broker's metadata, or without that the committed ones."""
+    topics: dict[str, list[_Partition]] = {}
+    if image is None:
+        for one in map(state.partition, state.partitions):
+            topic, index = split_partition(one.name)
+            partition = _Partition(int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas)
+            topics.setdefault(topic, []).append(partition)
+    else:
+        for (topic_id, number), view in sorted(image.partitions.items()):
+            partition = _Partition(number, view.leader, view.replicas, view.isr, view.eligible_leader_replicas)
+            topics.setdefault(image.topic_names[topic_id], []).append(partition)
+    return topics
 
 
 def group_ids(state: ClusterState) -> list[str]:
@@ -120,26 +135,27 @@ def group_ids(state: ClusterState) -> list[str]:
 def _groups(state: ClusterState, only: str | None) -> list[str]:
     rows = []
     everywhere = [
-        (home, group, broker.image)
+        (shard, group, broker.image)
         for broker in state.cluster.running_brokers().values()
-        for home, group in broker.coordinator.served()
+        for shard, group in broker.coordinator.served()
     ]
     # A deposed coordinator may still serve a group, so the one with the highest epoch is used.
-    newest = {one[1].group_id: one for one in sorted(everywhere, key=lambda one: one[0].epoch)}
+    everywhere.sort(key=lambda served: served[0].epoch)
+    newest = {group.group_id: (shard, group, image) for shard, group, image in everywhere}
     known = group_ids(state)
     if only is not None and only not in known:
         raise InputError(
             f"kafka-consumer-groups --group {only}: no broker coordinates this group now; "
             f"there are {', '.join(known) or 'none'}"
         )
-    for _, (home, group, image) in sorted(newest.items()):
+    for _, (shard, group, image) in sorted(newest.items()):
         if only not in (None, group.group_id):
             continue
         if isinstance(group, ConsumerGroup):
             owners = {place: name for name, one in group.current.items() for place in by_name(one.held, image)}
         else:
             owners = {place: member.member_id for member in group.members.values() for place in member.assignment}
-        offsets = {place: commit.offset for (owner, place), commit in home.latest.items() if owner == group.group_id}
+        offsets = {place: commit.offset for (owner, place), commit in shard.latest.items() if owner == group.group_id}
         for place in sorted({*owners, *offsets}):
             offset, end = offsets.get(place), _log_end(state, partition_name(place))
             lag = None if offset is None or end is None else end - offset
@@ -162,10 +178,8 @@ def _transactions(state: ClusterState, only: str | None, describes: bool) -> lis
     rows = []
     for key, broker, _, _, value in found:
         times = (value.start_us // 1000, (state.time_us - value.start_us) // 1000) if value.partitions else (None, None)
-        producer, partitions = (
-            (value.producer_id, value.producer_epoch),
-            ",".join(map(partition_name, value.partitions)),
-        )
+        producer = value.producer_id, value.producer_epoch
+        partitions = ",".join(map(partition_name, value.partitions))
         rows.append((broker, key, *producer, value.state, value.timeout_us // 1000, *times, partitions))
     return _table(_TRANSACTION_HEADER, rows)
 
@@ -214,8 +228,11 @@ def _quorum(state: ClusterState) -> tuple[int, list[tuple[int, int]], list[tuple
     if not leading:
         raise InputError("kafka-metadata-quorum: the quorum has no leader now, so Kafka's tool would wait")
     ends = [(node_id, state.cluster.node(node_id).disk.log(LOG_FILE).end_offset) for node_id in state.nodes]
-    voters = [one for one in ends if one[0] in (state.cluster.voters() or state.cluster.controllers)]
-    return max(leading)[1], voters, [one for one in ends if one not in voters]
+    voter_ids = state.cluster.voters() or state.cluster.controllers
+    voters = [(node_id, end) for node_id, end in ends if node_id in voter_ids]
+    observers = [(node_id, end) for node_id, end in ends if node_id not in voter_ids]
+    _, newest_leader = max(leading)
+    return newest_leader, voters, observers
 
 
 def _ids(nodes: Sequence[int]) -> str:

@@ -8,6 +8,7 @@ from fencepost.model.broker.transactions.state import TxnValue
 from fencepost.model.protocol.group import partition_name
 
 _COLUMNS = ("transactional id", "broker", "state", "producer", "epoch", "partitions")
+_MOST_ABORTED = 3
 
 
 class Coordinated(NamedTuple):
@@ -38,18 +39,13 @@ def coordinated(state: ClusterState) -> list[Coordinated]:
 def print_transactions(printer: Printer, found: list[Coordinated], broker: int | None = None) -> None:
     """Print one line for each id and coordinator; with `broker`, only for that coordinator."""
     newest = {one.transactional_id: one.coordinator_epoch for one in found}
-    rows = [
-        (
-            one.transactional_id,
-            f"{one.broker}{' (deposed)' if one.coordinator_epoch < newest[one.transactional_id] else ''}",
-            f"{one.value.state}{' (changing)' if one.is_pending else ''}",
-            str(one.value.producer_id),
-            str(one.value.producer_epoch),
-            ", ".join(map(partition_name, one.value.partitions)) or "-",
-        )
-        for one in found
-        if broker in (None, one.broker)
-    ]
+    rows = []
+    for transactional_id, coordinator, epoch, is_pending, value in found:
+        if broker in (None, coordinator):
+            who = f"{coordinator} (deposed)" if epoch < newest[transactional_id] else str(coordinator)
+            state = f"{value.state} (changing)" if is_pending else value.state
+            partitions = ", ".join(map(partition_name, value.partitions)) or "-"
+            rows.append((transactional_id, who, state, str(value.producer_id), str(value.producer_epoch), partitions))
     if rows:
         printer.line()
         printer.table(_COLUMNS, rows, 2)
@@ -62,7 +58,7 @@ def print_open_transactions(printer: Printer, state: ClusterState, name: str) ->
     if replica is None or not (replica.log.transactions.open or replica.log.transactions.ended):
         return
     index, ids = replica.log.transactions, {one.value.producer_id: one for one in coordinated(state)}
-    aborted = ", ".join(f"{one.first_offset} to {one.marker_offset}" for one in index.aborted[-3:])
+    aborted = ", ".join(f"{one.first_offset} to {one.marker_offset}" for one in index.aborted[-_MOST_ABORTED:])
     printer.line(
         f"  last stable offset {replica.last_stable_offset}"
         + (f"; the last aborted transactions are at {aborted}" if aborted else ""),

@@ -1,4 +1,8 @@
-"""The output of `show`. Where a node's view is stale, the true value follows it: "2 (actual 1)"."""
+"""The output of the debugger's command `show`: the cluster, a partition or a node at one moment of a stored run.
+
+Where a node's view is stale, the true value follows it: "2 (actual 1)". `state.partition(name)` is what the controller
+has committed, and its field `on` has each broker's own view. `state.nodes` has each node's description of itself.
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -24,7 +28,7 @@ def print_cluster(printer: Printer, state: ClusterState, names: NodeNames) -> No
     """Print one line for each node and each partition, and name the brokers whose view is stale."""
     rows = []
     for node, described in state.nodes.items():
-        condition = "paused" if described["paused"] else "running" if described["running"] else "down"
+        condition = _condition(described["running"], described["paused"])
         part = described.get("zookeeper") or described.get("raft") or {}
         quorum = f"{part['state']} {part.get('current_epoch', part.get('epoch'))}" if part else "-"
         broker = state.cluster.running_brokers().get(node) if node in state.cluster.brokers else None
@@ -41,7 +45,7 @@ def print_cluster(printer: Printer, state: ClusterState, names: NodeNames) -> No
 def _summary(partition: PartitionState) -> tuple[str, ...]:
     actual = partition.leader, partition.leader_epoch
     stale = [str(node) for node, view in partition.on.items() if (view["leader"], view["leader_epoch"]) != actual]
-    leader = "none" if partition.leader < 0 else partition.leader
+    leader = _node_or_none(partition.leader)
     cells = partition.name, leader, partition.leader_epoch, partition.isr, partition.replicas, ", ".join(stale) or "-"
     return tuple(map(str, cells))
 
@@ -49,7 +53,7 @@ def _summary(partition: PartitionState) -> tuple[str, ...]:
 def print_partition(printer: Printer, state: ClusterState, names: NodeNames, name: str) -> None:
     """Print a partition's committed state, and each broker's view of its replica."""
     partition = state.partition(name)
-    leader = partition.leader if partition.leader >= 0 else "none"
+    leader = _node_or_none(partition.leader)
     printer.line(
         (f"{name}  ", "bold"),
         f"committed: leader {leader}, leader epoch {partition.leader_epoch}, ISR {partition.isr}, "
@@ -69,25 +73,14 @@ def print_node(printer: Printer, state: ClusterState, names: NodeNames, position
     """Print a node's state, its unsynced files and its messages in flight."""
     process = state.cluster.node(node)
     described = state.nodes.get(node, {})
-    condition = "paused" if process.paused else "running" if process.running else "down"
+    condition = _condition(process.running, process.paused)
     printer.line((f"{names(node)}  ", "bold"), condition)
     for part in ("raft", "controller", "zookeeper"):
         if described.get(part):
             printer.line(f"  {'quorum' if part == 'raft' else part:<12}{facts(described[part])}", hang=14)
     broker = state.cluster.running_brokers().get(node) if node in state.cluster.brokers else None
     if broker is not None:
-        groups = [f"{name} (generation {group['generation']})" for name, group in described["broker"]["groups"].items()]
-        nested = ("cache", "partitions", "groups", "transactions")
-        alone = {name: fact for name, fact in described["broker"].items() if name not in nested}
-        printer.line(f"  {'broker':<12}{facts(alone)}", hang=14)
-        printer.line(f"  {'sees as controller':<20}{_controller(state, broker)}")
-        if groups:
-            printer.line(f"  {'groups':<12}{', '.join(groups)}", hang=14)
-        hosted = [state.partition(name) for name in state.partitions]
-        rows = [(one.name, *_cells(state, one, node)) for one in hosted if node in one.on]
-        if rows:
-            printer.table(("partition", *_COLUMNS), rows, 2)
-        print_transactions(printer, coordinated(state), node)
+        _print_broker(printer, state, node, broker)
     waiting = [key_of(name) for name, file in sorted(process.disk.files.items()) if not file.is_synced]
     if waiting:
         printer.line(f"  {'not synced':<12}{', '.join(dict.fromkeys(waiting))}", hang=14)
@@ -95,6 +88,32 @@ def print_node(printer: Printer, state: ClusterState, names: NodeNames, position
         printer.line(f"  {'waiting':<12}{count(len(process.backlog), 'callback')} will run after the pause", hang=14)
     near = [message for message in positions.in_flight(state.time_us) if node in (message.source, message.destination)]
     print_messages(printer, positions, near[-_MAX_MESSAGES:], "in flight")
+
+
+def _print_broker(printer: Printer, state: ClusterState, node: int, broker: KafkaApis) -> None:
+    described = state.nodes[node]["broker"]
+    groups = [f"{name} (generation {group['generation']})" for name, group in described["groups"].items()]
+    nested = ("cache", "partitions", "groups", "transactions")
+    flat = {name: fact for name, fact in described.items() if name not in nested}
+    printer.line(f"  {'broker':<12}{facts(flat)}", hang=14)
+    printer.line(f"  {'sees as controller':<20}{_controller(state, broker)}")
+    if groups:
+        printer.line(f"  {'groups':<12}{', '.join(groups)}", hang=14)
+    hosted = [state.partition(name) for name in state.partitions]
+    rows = [(one.name, *_cells(state, one, node)) for one in hosted if node in one.on]
+    if rows:
+        printer.table(("partition", *_COLUMNS), rows, 2)
+    print_transactions(printer, coordinated(state), node)
+
+
+def _condition(is_running: bool, is_paused: bool) -> str:
+    if is_paused:
+        return "paused"
+    return "running" if is_running else "down"
+
+
+def _node_or_none(node: int | None) -> str:
+    return "none" if node is None or node < 0 else str(node)
 
 
 def print_messages(printer: Printer, positions: Positions, messages: Sequence[Message], label: str) -> None:
@@ -108,8 +127,7 @@ def print_messages(printer: Printer, positions: Positions, messages: Sequence[Me
 
 def _controller(state: ClusterState, broker: KafkaApis) -> str:
     """Return the controller according to a broker."""
-    known = broker.controller_id()
-    return _with_actual("none" if known < 0 else known, "none" if state.controller is None else state.controller)
+    return _with_actual(_node_or_none(broker.controller_id()), _node_or_none(state.controller))
 
 
 def _cells(state: ClusterState, partition: PartitionState, node: int) -> tuple[str, ...]:
@@ -123,7 +141,7 @@ def _cells(state: ClusterState, partition: PartitionState, node: int) -> tuple[s
         isr = [] if known is None else list(known.isr)
     return (
         str(replica["role"]),
-        _with_actual(*("none" if one < 0 else one for one in (replica["leader"], partition.leader))),
+        _with_actual(_node_or_none(replica["leader"]), _node_or_none(partition.leader)),
         _with_actual(replica["leader_epoch"], partition.leader_epoch),
         _with_actual(isr, partition.isr),
         str(replica["high_watermark"]),

@@ -5,12 +5,16 @@ earlier ones. For an anomaly it shows the operations involved, in the order of t
 
 The data has the format of `picture.py`. In addition, each violation has `orders`: a list of {reason, positions, points:
 [time, ...], closed: whether the order is a cycle}.
+
+A *call* is one operation, invoked at `call` and completed at `ret`. It is referred to by its place among the calls. Its
+invocation and its completion are two rows of the page's table, and are referred to by their *positions* there.
 """
 
 import json
 from collections.abc import Iterable, Sequence
+from itertools import accumulate
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.writing import MAX_BYTES, write_page
@@ -24,8 +28,6 @@ from fencepost.histories.plurals import count
 _NANOSECONDS = 10_000_000
 #: The nemesis function that starts a fault -> the one that ends it. The pairs start-x and stop-x are also known.
 _ENDS = {"kill": "start", "pause": "resume", "start": "stop"}
-#: Columns of an event.
-_TIME, _TYPE, _F, _PROCESS, _VALUE = 1, 2, 3, 4, 7
 #: The maximum number of violations, and of orders for each.
 _SHOWN, _ORDERS = 20, 10
 
@@ -45,6 +47,7 @@ def write_history_report(path: Path, operations: Iterable[HistoryOp], checked: d
     violations = checked["violations"]
     involved = {index for violation in violations[:_SHOWN] for index in violation.get("operations", ())}
     around = _time_of(violations[0], calls) if violations else 0
+    # While the page is too large, drop the third of the calls that is furthest from the first violation.
     kept = calls
     while len(table := packed(_picture(kept, nemesis, checked))) > MAX_BYTES and len(kept) > 1:
         nearest = sorted(kept, key=lambda call: (call.index not in involved, abs(call.clock.time(call.call) - around)))
@@ -72,7 +75,7 @@ def _picture(
 ) -> dict[str, Any]:
     scale = _Scale(calls, nemesis)
     table = _Rows(calls, nemesis, scale)
-    end = max((event[_TIME] for event in table.events), default=0)
+    end = max((event.time for event in table.events), default=0)
     names = dict.fromkeys(str(call.process) for call in calls)
     return {
         "own_time": not scale.in_seconds,
@@ -84,7 +87,9 @@ def _picture(
         "means": {},
         "faults": _faults(table, end),
         "clients": [[name, name if " " in name else f"process {name}"] for name in names],
-        "operations": [[str(call.process), *pair_] for call, pair_ in zip(calls, table.pairs, strict=True)],
+        "operations": [
+            [str(call.process), table.invoked[place], table.completed.get(place)] for place, call in enumerate(calls)
+        ],
         "violations": [_violation(one, table) for one in checked["violations"][:_SHOWN]],
     }
 
@@ -103,34 +108,65 @@ class _Scale:
         return (time - self._begin) / 1_000 if self.in_seconds else time
 
 
-class _Rows:
-    """The history as rows with the columns of an `Event`. The values may have other types.
+class _Row(NamedTuple):
+    """One line of the history, with the columns that the page expects of an `Event`."""
 
-    pairs: for each call, the position of its invocation and of its completion (None if it has none).
+    number: int
+    time: float
+    type: str
+    f: Any
+    process: Any
+    node: None = None
+    key: Any = None
+    value: Any = None
+    error: Any = None
+    epochs: None = None
+
+
+def _rows_of(call: Call, scale: _Scale) -> list[_Row]:
+    """Return a call's invocation, and its completion if it has one."""
+    begun = scale(call.clock.time(call.call))
+    invocation = _Row(call.index, begun, INVOKE, call.f, call.process, key=call.key, value=call.argument)
+    if call.ret is None:
+        return [invocation._replace(error=call.error)]
+    number = call.index if call.completion_index is None else call.completion_index
+    done = scale(call.clock.time(call.ret))
+    return [
+        invocation,
+        invocation._replace(number=number, time=done, type=call.type, value=call.result, error=call.error),
+    ]
+
+
+class _Rows:
+    """The rows of a history in time order.
+
+    invoked, completed: the positions of each call's two rows. A call may have no completion.
     """
 
     def __init__(self, calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], scale: _Scale) -> None:
-        rows: list[tuple[float, int, int, list[Any]]] = []
+        rows: list[tuple[_Row, int | None]] = []
         for place, call in enumerate(calls):
-            common = [call.f, call.process, None, call.key]
-            begun = scale(call.clock.time(call.call))
-            in_doubt = call.error if call.ret is None else None
-            rows.append((begun, call.index, place, [call.index, begun, INVOKE, *common, call.argument, in_doubt, None]))
-            if call.ret is not None:
-                done = scale(call.clock.time(call.ret))
-                index = call.index if call.completion_index is None else call.completion_index
-                rows.append((done, index, place, [index, done, call.type, *common, call.result, call.error, None]))
+            rows += [(row, place) for row in _rows_of(call, scale)]
         for time, line in nemesis:
-            at = scale(time)
-            row = [line.index, at, line.type, line.f, line.process, None, line.key, line.value, line.error, None]
-            rows.append((at, line.index, -1, row))
-        rows.sort(key=lambda row: row[:2])
-        self.events = [row[3] for row in rows]
-        self.pairs: list[list[int | None]] = [[None, None] for _ in calls]
-        for position, (*_, place, event) in enumerate(rows):
-            if place >= 0:
-                side = 0 if event[_TYPE] == INVOKE else 1
-                self.pairs[place][side] = position
+            row = _Row(
+                line.index,
+                scale(time),
+                line.type,
+                line.f,
+                line.process,
+                key=line.key,
+                value=line.value,
+                error=line.error,
+            )
+            rows.append((row, None))
+        rows.sort(key=lambda entry: (entry[0].time, entry[0].number))
+        self.events = [row for row, _ in rows]
+        self.invoked: dict[int, int] = {}
+        self.completed: dict[int, int] = {}
+        for position, (row, call_place) in enumerate(rows):
+            if call_place is not None:
+                positions = self.invoked if row.type == INVOKE else self.completed
+                positions[call_place] = position
         self._by_call = {
             (str(call.process), call.clock.time(call.call), call.f): place for place, call in enumerate(calls)
         }
@@ -144,65 +180,62 @@ class _Rows:
         """Find the call that was invoked at this index of the history."""
         return self._by_index.get(index)
 
-    def span(self, positions: Iterable[int]) -> list[float]:
-        """Return the earliest and the latest time of the operations at these positions."""
-        wanted = set(positions)
-        places = [place for ends in self.pairs if wanted.intersection(ends) for place in ends]
-        times = [self.events[place][_TIME] for place in places if place is not None]
+    def positions(self, call: int) -> list[int]:
+        """Return the positions of a call's rows, the completion first."""
+        return [known[call] for known in (self.completed, self.invoked) if call in known]
+
+    def span(self, calls: Iterable[int]) -> list[float]:
+        """Return the earliest and the latest time of these calls."""
+        times = [self.events[position].time for call in calls for position in self.positions(call)]
         return [min(times), max(times)] if times else []
 
     def order(self, calls: Iterable[int | None], reason: str, closed: bool) -> dict[str, Any]:
         """Return an order of calls, with the earliest time at which each can have taken effect."""
-        kept = [call for call in calls if call is not None]
-        points: list[float] = []
-        for call in kept:
-            begun = self.events[self.pairs[call][0] or 0][_TIME]
-            points.append(begun if closed else max(begun, points[-1] if points else begun))
-        positions = [self.pairs[call][0] for call in kept]
+        positions = [self.invoked[call] for call in calls if call is not None]
+        begun = [self.events[position].time for position in positions]
+        points = begun if closed else list(accumulate(begun, max))
         return {"reason": reason, "positions": positions, "points": points, "closed": closed}
 
 
 def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
-    because: list[list[Any]]
-    if "operation" in violation:
-        failing = table.of(violation["operation"])
-        shown = [] if failing is None else [place for place in reversed(table.pairs[failing]) if place is not None]
-        line = violation["linearization"]
-        orders = [
-            table.order(
-                map(table.of, [*line[: one["linearization"]["shared"]], *one["linearization"]["then"]]),
-                f"{one['reason']} (state {literal(one['state'])})",
-                False,
-            )
-            for one in violation["frontier"][:_ORDERS]
-        ]
-        related = [table.of(one) for one in violation["related"]]
-        because = [[table.pairs[call][0], _call_words(table, call)] for call in related if call is not None]
-        headings = ["The first operation that cannot be linearized", "Conflicting operations"]
-        rule, message = "not linearizable", violation["words"]
-        means = "Each operation takes effect at one moment between its invocation and its completion."
-    else:
-        cycle = [table.at(index) for index in violation["operations"]]
-        because = [[table.pairs[call][0], _call_words(table, call)] for call in cycle if call is not None]
-        shown = [because[-1][0]] if because else []
-        orders = _orders_of_anomaly(violation, table)
-        headings = ["Violation", "Operations involved"]
-        rule, message, means = violation["kind"], violation["message"], None
+    own = _not_linearizable(violation, table) if "operation" in violation else _anomaly(violation, table)
+    marked = own["events"]
+    return {**own, "time_us": table.events[marked[0]].time if marked else 0, "node": None, "key": None}
+
+
+def _not_linearizable(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
+    failing = table.of(violation["operation"])
+    related = [call for call in map(table.of, violation["related"]) if call is not None]
+    orders = []
+    for dead_end in violation["frontier"][:_ORDERS]:
+        # Each order is stored as the length of what it shares with the main one, and its own rest.
+        stored = dead_end["linearization"]
+        operations = [*violation["linearization"][: stored["shared"]], *stored["then"]]
+        reason = f"{dead_end['reason']} (state {literal(dead_end['state'])})"
+        orders.append(table.order(map(table.of, operations), reason, closed=False))
     return {
-        "rule": rule,
-        "message": message,
-        "means": means,
-        "time_us": table.events[shown[0]][_TIME] if shown else 0,
-        "node": None,
-        "key": None,
-        "events": shown,
+        "rule": "not linearizable",
+        "message": violation["words"],
+        "means": "Each operation takes effect at one moment between its invocation and its completion.",
+        "events": [] if failing is None else table.positions(failing),
         "orders": orders,
-        "steps": [
-            {"time_us": table.events[place][_TIME], "kind": "event", "words": words, "remarks": [], "events": [place]}
-            for place, words in because
-        ],
-        "headings": headings,
-        "span": table.span([place for place, _ in because] + shown),
+        "steps": [_step(table, call) for call in related],
+        "headings": ["The first operation that cannot be linearized", "Conflicting operations"],
+        "span": table.span(related if failing is None else [*related, failing]),
+    }
+
+
+def _anomaly(anomaly: dict[str, Any], table: _Rows) -> dict[str, Any]:
+    involved = [call for call in map(table.at, anomaly["operations"]) if call is not None]
+    return {
+        "rule": anomaly["kind"],
+        "message": anomaly["message"],
+        "means": None,
+        "events": [table.invoked[involved[-1]]] if involved else [],
+        "orders": _orders_of_anomaly(anomaly, table),
+        "steps": [_step(table, call) for call in involved],
+        "headings": ["Violation", "Operations involved"],
+        "span": table.span(involved),
     }
 
 
@@ -210,23 +243,26 @@ def _orders_of_anomaly(anomaly: dict[str, Any], table: _Rows) -> list[dict[str, 
     """Return the cycle of an anomaly, or one cycle for each case of a proof."""
 
     def cycle(steps: list[dict[str, Any]], reason: str) -> dict[str, Any]:
-        return table.order([table.at(step["from"]) for step in steps], reason, True)
+        return table.order([table.at(step["from"]) for step in steps], reason, closed=True)
 
     data = anomaly["data"]
     if "cases" in data:
         return [cycle(case["steps"], f"Case {number}") for number, case in enumerate(data["cases"][:_ORDERS], 1)]
     if "write_orders" in data:
         return [cycle(data["steps"], "")]
-    return [table.order(map(table.at, anomaly["operations"]), "", "steps" in data)]
+    return [table.order(map(table.at, anomaly["operations"]), "", closed="steps" in data)]
 
 
-def _call_words(table: _Rows, call: int) -> str:
-    given, result = (None if place is None else table.events[place] for place in table.pairs[call])
-    assert given is not None
-    words = f"process {given[_PROCESS]}: {given[_F]}"
-    words += "" if given[_VALUE] is None else f" {json.dumps(given[_VALUE])}"
-    gave = None if result is None else result[_VALUE]
-    return words if gave in (None, given[_VALUE]) else f"{words} -> {json.dumps(gave)}"
+def _step(table: _Rows, call: int) -> dict[str, Any]:
+    """Describe a call: "process 1: read -> 3"."""
+    invocation = table.events[table.invoked[call]]
+    result = table.events[table.completed[call]].value if call in table.completed else None
+    words = f"process {invocation.process}: {invocation.f}"
+    if invocation.value is not None:
+        words += f" {json.dumps(invocation.value)}"
+    if result not in (None, invocation.value):
+        words += f" -> {json.dumps(result)}"
+    return {"time_us": invocation.time, "kind": "event", "words": words, "remarks": [], "events": [table.invoked[call]]}
 
 
 def _faults(table: _Rows, end: float) -> list[list[Any]]:
@@ -234,9 +270,9 @@ def _faults(table: _Rows, end: float) -> list[list[Any]]:
     faults: list[list[Any]] = []
     pending: dict[str, list[Any]] = {}
     for position, event in enumerate(table.events):
-        if event[_PROCESS] != NEMESIS:
+        if event.process != NEMESIS:
             continue
-        f, time = str(event[_F]), event[_TIME]
+        f, time = str(event.f), event.time
         begun = pending.pop(f, None)
         if begun is not None:
             begun[1] = time
@@ -244,7 +280,7 @@ def _faults(table: _Rows, end: float) -> list[list[Any]]:
         ends = f"stop{f.removeprefix('start')}" if f.startswith("start-") else _ENDS.get(f)
         if ends is not None and ends in pending:
             continue  # the completion of a fault that has already started
-        fault = [time, end if ends else time, f"{f} {event[_VALUE] or ''}".strip(), position]
+        fault = [time, end if ends else time, f"{f} {event.value or ''}".strip(), position]
         if ends is not None:
             pending[ends] = fault
         if ends is not None or not f.startswith(("stop", "resume")):

@@ -44,7 +44,7 @@ def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyRe
 
 def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
     groups: _Groups = {}
-    spelled: dict[frozenset[Hashable], tuple[Hashable, ...]] = {}
+    first_order: dict[frozenset[Hashable], tuple[Hashable, ...]] = {}
     written: dict[Hashable, tuple[Call, Hashable]] = {}
     has_writes = False
     for call in paced(calls, check.spend):
@@ -52,15 +52,19 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         f, key, value = parts[0]
         if f == "w":
             has_writes = True
-            if call.type != FAIL and written.setdefault(key, (call, value))[0] is not call:
+            if call.type == FAIL:
+                continue
+            first_writer, _ = written.setdefault(key, (call, value))
+            if first_writer is not call:
                 check.evidence.gap(
-                    f"key {literal(key)} was written by {named(written[key][0])} and by {named(call)}: {_ONCE}"
+                    f"key {literal(key)} was written by {named(first_writer)} and by {named(call)}: {_ONCE}"
                 )
                 return
         elif call.type == OK:
             keys = tuple(dict.fromkeys(key for _, key, _ in parts))
             seen = {key: value for _, key, value in parts if value is not None}
-            groups.setdefault(spelled.setdefault(frozenset(keys), keys), []).append((call, seen))
+            group = first_order.setdefault(frozenset(keys), keys)  # the same keys in another order are the same group
+            groups.setdefault(group, []).append((call, seen))
         elif call.type == INFO:
             check.evidence.leave_out("indeterminate read operations")
     _count(groups, check)
@@ -73,12 +77,10 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 
 
 def _parts(call: Call) -> list[tuple[str, Hashable, Hashable]]:
-    value = call.result if call.type == OK and call.result is not None and call.result is not True else call.argument
-    if (
-        isinstance(value, list | tuple)
-        and value
-        and all(isinstance(part, list | tuple) and len(part) in (2, 3) and isinstance(part[0], str) for part in value)
-    ):
+    """Return the micro-operations of a transaction, each as ("r" or "w", key, value)."""
+    has_result = call.type == OK and call.result is not None and call.result is not True
+    value = call.result if has_result else call.argument
+    if isinstance(value, list | tuple) and value and all(map(_is_part, value)):
         parts = []
         for spelling, key, *rest in value:
             f = _PARTS.name(spelling)
@@ -90,13 +92,18 @@ def _parts(call: Call) -> list[tuple[str, Hashable, Hashable]]:
     raise wrong_shape(call, 'be one write [["w", key, value]] or reads alone [["r", key, null], ...]', value)
 
 
+def _is_part(part: object) -> bool:
+    return isinstance(part, list | tuple) and len(part) in (2, 3) and isinstance(part[0], str)
+
+
 def _count(groups: _Groups, check: Check) -> None:
     """Count the evidence: reads that saw a write and share two keys with other reads."""
     readers = Counter(key for keys, reads in groups.items() for _ in reads for key in keys)
     for keys, reads in groups.items():
-        informative = sum(bool(seen) for _, seen in reads)
+        informative = len([call for call, seen in reads if seen])
         check.evidence.leave_out("reads that saw no write", len(reads) - informative)
-        if sum(readers[key] > 1 for key in keys) > 1:
+        shared_keys = [key for key in keys if readers[key] > 1]
+        if len(shared_keys) >= 2:
             check.evidence.check("reads", informative)
         else:
             check.evidence.leave_out("reads that share fewer than two keys with others", informative)
@@ -121,22 +128,24 @@ def _unexpected(groups: _Groups, written: dict[Hashable, tuple[Call, Hashable]],
 
 def _forks_across_groups(groups: _Groups, check: Check) -> Iterator[Anomaly]:
     """A read comes after the writes that it saw and before those that it missed; a cycle of these is a fork."""
-    if sum(map(len, groups)) == len({key for keys in groups for key in keys}):
-        return
+    all_keys = [key for keys in groups for key in keys]
+    if len(all_keys) == len(set(all_keys)):
+        return  # no two groups overlap
     order = OrderConstraints(check.spend)
     for keys, reads in groups.items():
         for call, seen in paced(reads, check.spend):
             for key in keys:
-                ends = [("write", key), ("read", call.index)]
-                before, after = ends if key in seen else ends[::-1]
+                write, read = ("write", key), ("read", call.index)
+                before, after = (write, read) if key in seen else (read, write)
                 words = f"{named(call)} {'saw' if key in seen else 'missed'} the write of key {literal(key)}"
                 order.add(before, after, Reason(words, (call,), key in seen))
     for cycle in order.cycles():
+        sightings = cycle[::2]  # the steps alternate: a read saw one write, and missed another
         yield Anomaly(
             "long-fork",
             "; ".join(step.because.words for step in cycle) + ": no order of the writes explains this",
-            tuple(step.because.calls[0].index for step in cycle[::2]),
-            {"keys": [plain_value(step.before)[1] for step in cycle[::2]]},
+            tuple(step.because.calls[0].index for step in sightings),
+            {"keys": [plain_value(step.before)[1] for step in sightings]},
         )
 
 

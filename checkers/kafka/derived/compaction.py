@@ -50,27 +50,31 @@ class Compactions(BaseChecker):
         log = self.state.ledger.of(event).replica(event.node)
         self.compared(COMPACTION)
         if (mistake := self._first_mistake(event, log)) is not None:
+            offset, why = mistake
             self.report(
                 COMPACTION,
                 f"At {seconds(event.time_us)} replica {event.node} of {event.key} compacted its log "
-                f"and removed {log.entries[mistake[0]]}, although {mistake[1]}.",
+                f"and removed {log.entries[offset]}, although {why}.",
                 event,
             )
 
     def _first_mistake(self, event: ev.LogCompacted, log: ReplicaLog) -> tuple[int, str] | None:
         """Return the first offset that must not have been removed, and why."""
-        replay, high_watermark = self._transactions.of(event.key, log), log.high_watermark or 0
-        stable = min([high_watermark, *(each.first_kept(log) for each in replay.unstable(high_watermark))])
-        aborted = {offset for each in replay.ended if each.is_aborted for offset in each.offsets}
-        by_marker = {each.marker_offset: each for each in replay.ended}
-        undecided = {offset for each in replay.unstable(high_watermark) for offset in each.offsets}
+        transactions = self._transactions.of(event.key, log)
+        high_watermark = log.high_watermark or 0
+        still_open = list(transactions.unstable(high_watermark))
+        stable = min([high_watermark, *(transaction.first_kept(log) for transaction in still_open)])
+        undecided = {offset for transaction in still_open for offset in transaction.offsets}
+        aborted = {offset for ended in transactions.ended if ended.is_aborted for offset in ended.offsets}
+        by_marker = {ended.marker_offset: ended for ended in transactions.ended}
+        # For each key, the offset of its last committed record, and of the first one that the log still has.
         latest: dict[str, int] = {}
         first_kept: dict[str, int] = {}
         for entry in log.entries[:stable]:
             if entry.offset not in aborted and entry.offset not in undecided:
                 key = entry.record.partition("=")[0]
                 latest[key] = entry.offset
-                if entry.offset >= log.start and entry.offset not in log.absent:
+                if _is_kept(entry.offset, log):
                     first_kept.setdefault(key, entry.offset)
         for offset in event.removed:
             key, is_keyed, value = log.entries[offset].record.partition("=")
@@ -80,7 +84,7 @@ class Compactions(BaseChecker):
                 return offset, "records of its transaction are left"
             if not is_keyed or offset in aborted or latest[key] > offset:
                 continue
-            if value != "None":
+            if value != "None":  # only a tombstone may go without a successor
                 return offset, "no committed record with that key follows"
             if key in first_kept:
                 return offset, f"it deletes the record at offset {first_kept[key]}, which is left"
@@ -88,4 +92,8 @@ class Compactions(BaseChecker):
 
 
 def _has_records_left(transaction: Transaction, log: ReplicaLog) -> bool:
-    return any(offset >= log.start and offset not in log.absent for offset in transaction.offsets)
+    return any(_is_kept(offset, log) for offset in transaction.offsets)
+
+
+def _is_kept(offset: int, log: ReplicaLog) -> bool:
+    return offset >= log.start and offset not in log.absent

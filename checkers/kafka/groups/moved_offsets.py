@@ -63,18 +63,24 @@ class MovedOffsets:
             self._add(invocation, invocation)
 
     def _add(self, invocation: _Write, last: _Write) -> None:
-        span = invocation.index, last.index if last.type == OK else NOW
+        """Note the moves of a write. Unless its last event acknowledges it, it may take effect at any later time."""
+        move = _Move(since=invocation.index, until=last.index if last.type == OK else NOW)
         if isinstance(invocation, ev.CommitOffsets) and isinstance(last, ev.CommitOffsets):
-            offsets = last.offsets or invocation.offsets or {}
             if not (invocation.member or last.member):
+                offsets = last.offsets or invocation.offsets or {}
                 for key, offset in offsets.items():
-                    self._moves[invocation.key, key].append(_Move(*span, offset))
+                    self._moves[invocation.key, key].append(move._replace(skips_to=offset))
         elif isinstance(invocation, ev.Txn) and isinstance(last, ev.Txn) and invocation.group is not None:
-            if last.type in (INVOKE, INFO) and last.end is None:
-                self._moves[invocation.group, None].append(_Move(*span, NOW))
-            positions = {(key, offset + 1) for poll in last.polls for key in poll for offset, _ in poll[key]}
-            for key, offset in last.offsets.items():
-                self._moves[invocation.group, key].append(_Move(*span, 0 if (key, offset) in positions else offset))
+            self._add_transaction(invocation.group, last, move)
+
+    def _add_transaction(self, group: str, last: ev.Txn, move: _Move) -> None:
+        if last.type in (INVOKE, INFO) and last.end is None:
+            # It has not said what it did, so it may have committed any offset of any partition.
+            self._moves[group, None].append(move._replace(skips_to=NOW))
+        for key, offset in last.offsets.items():
+            polled = [polled_offset for poll in last.polls for polled_offset, _ in poll.get(key, ())]
+            follows_own_poll = offset - 1 in polled
+            self._moves[group, key].append(move if follows_own_poll else move._replace(skips_to=offset))
 
     def _before(self, group: str, key: str, until: int) -> list[_Move]:
         return [move for move in (*self._moves[group, key], *self._moves[group, None]) if move.since < until]

@@ -28,7 +28,10 @@ class _Placed(NamedTuple):
 
 
 def find_reordered(partition: Partition, log: Log, reader: Reader) -> Damage | None:
-    """Return the records of a log that are out of order."""
+    """Return the records of a log that are out of order.
+
+    A send's `channel` is its producer, or its connection if the producer has no id. Its `number` counts all sends.
+    """
     latest: dict[Hashable, _Placed] = {}
     late: list[tuple[_Placed, _Placed]] = []
     for placed in _placed(partition, log, reader):
@@ -45,21 +48,19 @@ def find_reordered(partition: Partition, log: Log, reader: Reader) -> Damage | N
 
 def _is_in_sequence(one: Send, other: Send) -> bool:
     """Whether the producer had `one` first, although its first attempt never reached the cluster."""
-    return (
-        one.sequenced is not None
-        and other.sequenced is not None
-        and (one.sequenced[:2] == other.sequenced[:2] and one.sequenced < other.sequenced)
-    )
+    first, second = one.sequenced, other.sequenced
+    if first is None or second is None:
+        return False
+    return (first.producer_id, first.epoch) == (second.producer_id, second.epoch) and first.sequence < second.sequence
 
 
 def _placed(partition: Partition, log: Log, reader: Reader) -> Iterator[_Placed]:
     """Yield the first copies of the records that have an order. A batch that was sent only once is yielded whole."""
     sends = [send for send in partition.sends if send.channel is not None]
-    resent = (
-        retries.repeated(chain.from_iterable(send.records for send in sends))
-        if any(send.indeterminate_from is not None for send in sends)
-        else {}
-    )
+    resent: dict[str, int] = {}
+    if any(send.indeterminate_from is not None for send in sends):
+        resent = retries.repeated(chain.from_iterable(send.records for send in sends))
+    # A record's intent has its first send, and how often it was meant. If more than once, its timestamp must tell.
     contents = retries.by_content(sends, resent, counts_restarts=False)
     stamped = retries.by_timestamp(sends, {record for record in resent if contents[record].meant > 1})
     seen: set[Hashable] = set()
@@ -81,7 +82,9 @@ def _placed(partition: Partition, log: Log, reader: Reader) -> Iterator[_Placed]
 
 
 def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]], reader: Reader) -> Damage:
-    (stored, first, _), ahead = late[0][0], late[0][1].stored
+    """Describe the pairs of records that are late and those that overtook them."""
+    overtaken, overtaking = late[0]
+    stored, first, ahead = overtaken.stored, overtaken.first, overtaking.stored
     cause = reader.why_misplaced(partition, first) if first.is_transactional else NO_CAUSE
     if cause == NO_CAUSE and all(reader.why_unaware(partition, one.stored, other.stored).reason for one, other in late):
         cause = reader.why_unaware(partition, stored, ahead)
@@ -94,7 +97,7 @@ def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]],
         (*first.events, *ahead.send.events, *stored.send.events),
         partition.key,
         cause=cause,
-        records=references([placed.stored[1:] for placed, _ in late]),
+        records=references([(placed.stored.send, placed.stored.place) for placed, _ in late]),
     )
 
 

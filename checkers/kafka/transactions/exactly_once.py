@@ -46,6 +46,10 @@ class _Output(NamedTuple):
     read: Read
 
 
+#: By the partition and the offset of their input.
+_Outputs = dict[tuple[str, int], list[_Output]]
+
+
 class ExactlyOnce(TransactionChecker):
     """Checks each group of workers at the end of the history."""
 
@@ -85,40 +89,43 @@ class ExactlyOnce(TransactionChecker):
 
     def _check_group(self, group: str, transactions: list[Transaction], visible: dict[str, Read]) -> int:
         """Return the number of inputs with an output."""
-        outputs: dict[tuple[str, int], list[_Output]] = {}
+        outputs: _Outputs = {}
         for transaction in transactions:
             for record, (partition, offset) in transaction.completion.inputs.items():
                 if record in visible:
                     outputs.setdefault((partition, offset), []).append(_Output(record, transaction, visible[record]))
-        for (partition, offset), (first, *others) in outputs.items():
-            if others:
-                both_read = max(first.read.event, others[0].read.event, key=lambda event: event.index)
-                writers = first.writer, others[0].writer
-                began = max(each.invocation.index for each in writers)
-                position = Position(group, partition, offset, writers[1].completion.index, began)
-                self.report(
-                    EXACTLY_ONCE,
-                    f"Group {group} processed offset {offset} of {partition} more than once: the "
-                    f"{first.writer} committed the output {first.record}, and the {others[0].writer} committed "
-                    f"{others[0].record}",
-                    others[0].read.event,
-                    (*first.writer.events, *others[0].writer.events),
-                    key=partition,
-                    cause=self._cause(position, *writers, shown_by=both_read),
-                    decisive=writers[1].completion,
-                    details=Details(keys=(group,)),
-                )
+        for (partition, offset), found in outputs.items():
+            if len(found) > 1:
+                self._report_repeated(group, partition, offset, found[0], found[1])
         self.compared(EXACTLY_ONCE, len(outputs))
         self._check_aborted_inputs(group, outputs)
         final = self.state.transactions.final_offsets.get(group)
         if final is not None and self._is_settled(group, transactions, final):
-            for partition, offset in final.completion.offsets.items():
-                self._check_partition(group, partition, max(offset, 0), transactions, outputs, final)
+            for partition in final.completion.offsets:
+                self._check_uncommitted_inputs(group, partition, outputs, final.completion)
+                self._check_skipped_inputs(group, partition, outputs, final.completion, transactions)
         elif outputs:
             self._untested(f"the offsets and the outputs of group {group} were not all read after its last transaction")
         return len(outputs)
 
+    def _report_repeated(self, group: str, partition: str, offset: int, first: _Output, second: _Output) -> None:
+        both_read = max(first.read.event, second.read.event, key=lambda event: event.index)
+        repeated_at = max(first.writer.invocation.index, second.writer.invocation.index)
+        position = Position(group, partition, offset, passed_by=second.writer.completion.index, repeated_at=repeated_at)
+        self.report(
+            EXACTLY_ONCE,
+            f"Group {group} processed offset {offset} of {partition} more than once: the {first.writer} committed "
+            f"the output {first.record}, and the {second.writer} committed {second.record}",
+            second.read.event,
+            (*first.writer.events, *second.writer.events),
+            key=partition,
+            cause=self._cause(position, first.writer, second.writer, shown_by=both_read),
+            decisive=second.writer.completion,
+            details=Details(keys=(group,)),
+        )
+
     def _cause(self, position: Position, *writers: Transaction, shown_by: Event | None = None) -> Cause:
+        """Return the loss of records in the cluster that can explain a finding about this input, if there is one."""
         offset = position.partition, position.offset
         return self.cause_of(*writers, offset=offset, position=position, shown_by=shown_by)
 
@@ -133,15 +140,9 @@ class ExactlyOnce(TransactionChecker):
             and not any(isinstance(one, ev.Txn | ev.Poll) and one.group == group for one in history.open)
         )
 
-    def _check_partition(
-        self,
-        group: str,
-        partition: str,
-        committed: int,
-        transactions: list[Transaction],
-        outputs: dict[tuple[str, int], list[_Output]],
-        final: Call[ev.FinalOffsets],
-    ) -> None:
+    def _check_uncommitted_inputs(self, group: str, partition: str, outputs: _Outputs, final: ev.FinalOffsets) -> None:
+        """Check that no input at or above the group's final offset has an output."""
+        committed = max(final.offsets[partition], 0)
         ahead = [
             (offset, found[0]) for (key, offset), found in outputs.items() if key == partition and offset >= committed
         ]
@@ -154,12 +155,18 @@ class ExactlyOnce(TransactionChecker):
                 f"The {output.writer} committed the output {output.record} for offset {offset} of "
                 f"{partition}, but the final offset of group {group} is {committed}. The next worker will process that "
                 "input again",
-                final.completion,
+                final,
                 output.writer.events,
                 key=partition,
                 cause=cause,
                 details=Details(keys=(group,)),
             )
+
+    def _check_skipped_inputs(
+        self, group: str, partition: str, outputs: _Outputs, final: ev.FinalOffsets, transactions: list[Transaction]
+    ) -> None:
+        """Check that each input below the group's final offset has an output."""
+        committed = max(final.offsets[partition], 0)
         inputs: FinalReadCommitted | None = self.state.transactions.final_reads.get(partition)
         if inputs is None:
             if committed:
@@ -170,6 +177,7 @@ class ExactlyOnce(TransactionChecker):
             for record, offset in inputs.offsets.items()
             if offset < committed and (partition, offset) not in outputs
         ]
+        more = f", like {len(skipped) - 1} more" if len(skipped) > 1 else ""
         for offset, record in skipped:
             passing = _passing(transactions, partition, offset)
             writer = self.state.transactions.writers.get(record)
@@ -180,15 +188,15 @@ class ExactlyOnce(TransactionChecker):
             self.report(
                 EXACTLY_ONCE,
                 f"The final offset of group {group} for {partition} is {committed}, but {record} at "
-                f"offset {offset} has no committed output" + (f", like {len(skipped) - 1} more" if skipped[1:] else ""),
-                final.completion,
+                f"offset {offset} has no committed output{more}",
+                final,
                 [index for each in passing for index in each.events],
                 key=partition,
                 cause=cause,
                 details=Details(keys=(group,)),
             )
 
-    def _check_aborted_inputs(self, group: str, outputs: dict[tuple[str, int], list[_Output]]) -> None:
+    def _check_aborted_inputs(self, group: str, outputs: _Outputs) -> None:
         """Report the first aborted input that a worker at read_uncommitted transformed. `reads` reports the others."""
         for (partition, offset), (output, *_) in outputs.items():
             if is_read_committed(output.writer.invocation):

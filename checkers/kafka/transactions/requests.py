@@ -18,6 +18,7 @@ This is not checked with `transaction.partition.verification.enable=false`.
 
 from collections.abc import Sequence
 from types import MappingProxyType
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -56,8 +57,23 @@ _FINAL_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_
 _BUSY_INSTANTS = 3
 
 
+class _Producer(NamedTuple):
+    """A producer id with its epoch. The id is negative if the producer has none yet."""
+
+    id: int
+    epoch: int
+
+
+def _sender(request: ev.TxnRequest) -> _Producer:
+    return _Producer(*request.producer)
+
+
 class TransactionRequests(ExchangeChecker):
-    """Each request costs a look at the last states of its id."""
+    """Each request costs a look at the last states of its id.
+
+    A `State` is one record of the transaction log: its `name`, such as Ongoing, and `why` it was written. A request's
+    `api` is "init", "add", "verify", "commit" or "abort", and its `version` that of the transaction protocol.
+    """
 
     name = "transaction-requests"
     claim = ClaimKind.TRANSACTIONS
@@ -93,7 +109,8 @@ class TransactionRequests(ExchangeChecker):
             found.append(None if state.name == DEAD else state)
             load = self.state.timeline.last(NOW, ev.TxnCoordinatorLoaded, node=node, key=state.partition.key)
             is_loaded = load is not None and state.event.index < load.index
-            is_certain = is_loaded or (len(found) > may_lag and is_in_memory(self.header, self.state, state))
+            may_be_pending = may_lag and len(found) == 1
+            is_certain = is_loaded or (not may_be_pending and is_in_memory(self.header, self.state, state))
             if is_certain and state.entry.offset not in log.absent:
                 return found
         return [*found, None]
@@ -133,6 +150,7 @@ class TransactionRequests(ExchangeChecker):
         self.report(FOLLOWS, message, event, shown)
 
     def _follows(self, new: State, old: State | None, request: ev.TxnRequest | None) -> bool:
+        """Whether a coordinator may go from the old state to the new one, because of this request or by itself."""
         if request is not None and new.why in ("init", "bump"):
             return _is_initialised(new, old, request)
         if old is None:
@@ -148,14 +166,14 @@ class TransactionRequests(ExchangeChecker):
         if new.producer_id != old.producer_id or {*new.partitions} != {*old.partitions, *added}:
             return False
         if request is None or new.why == "fence":
-            may_fence = request is None or request.producer[0] in (-1, old.producer_id)
+            may_fence = request is None or _sender(request).id in (-1, old.producer_id)
             is_aborted = old.name == ONGOING and PREPARED.get(new.name) == ABORT
             return may_fence and is_aborted and new.producer_epoch > old.producer_epoch
         if not _is_from(request, old) or old.name in PREPARED:
             return False
         if new.why == "add":
-            return new.name == ONGOING and new.producer_epoch == request.producer[1]
-        return _decides(new, request) and (old.name == ONGOING or (request.api == "abort" and request.version >= 2))
+            return new.name == ONGOING and new.producer_epoch == _sender(request).epoch
+        return _decides(new, request) and (old.name == ONGOING or _needs_no_transaction(request))
 
     # --- responses ------------------------------------------------------------------------------------------------
 
@@ -167,8 +185,9 @@ class TransactionRequests(ExchangeChecker):
         if response.error is None:
             if any(one and one.replicated and self._confirms(one, request, response) for one in seen):
                 return
-            given = response.producer if request.api not in ("add", "verify") and response.producer[0] >= 0 else None
-            did = "accepted" if given is None else f"gave producer id {given[0]} and epoch {given[1]} in response to"
+            did = "accepted"
+            if request.api not in ("add", "verify") and (given := _Producer(*response.producer)).id >= 0:
+                did = f"gave producer id {given.id} and epoch {given.epoch} in response to"
             why = "no replicated state in its log says so. It had"
         elif response.error in _FINAL_ERRORS and all(self._entitles(one, request) for one in seen):
             did, why = f"sent {response.error} in response to", "it had"
@@ -196,8 +215,11 @@ class TransactionRequests(ExchangeChecker):
         return len(times_us) >= _BUSY_INSTANTS and self.is_new(*settled)
 
     def _confirms(self, state: State, request: ev.TxnRequest, response: ev.TxnResponse) -> bool:
+        """Whether a state has what a successful response says."""
         if request.api == "init":
-            return state.name == EMPTY and state.event.index > request.index and state.producer == (*response.producer,)
+            return (
+                state.name == EMPTY and state.event.index > request.index and state.producer == tuple(response.producer)
+            )
         if request.api in _VERDICTS:
             return _decides(state, request) and (request.version < 2 or _succeeds(response.producer, state.producer))
         return (
@@ -206,17 +228,15 @@ class TransactionRequests(ExchangeChecker):
 
     def _entitles(self, state: State | None, request: ev.TxnRequest) -> bool:
         """Whether a coordinator in this state must not give the sender a final error."""
-        if state is None or (request.api == "init" and request.producer[0] < 0):
+        if state is None or (request.api == "init" and _sender(request).id < 0):
             return request.api == "init"
         if request.api in _VERDICTS and _decides(state, request):
             return True
-        if state.producer != (*request.producer,) or _may_be_raised(state) or state.name in PREPARED:
+        if state.producer != _sender(request) or _may_be_raised(state) or state.name in PREPARED:
             return False
         if request.api == "verify":
             return {*request.partitions} <= {*state.partitions}
-        return (
-            state.name == ONGOING or request.api not in _VERDICTS or (request.api == "abort" and request.version >= 2)
-        )
+        return state.name == ONGOING or request.api not in _VERDICTS or _needs_no_transaction(request)
 
     # --- appends --------------------------------------------------------------------------------------------------
 
@@ -235,6 +255,11 @@ class TransactionRequests(ExchangeChecker):
             self.report(ADDED, message, event)
 
 
+def _needs_no_transaction(request: ev.TxnRequest) -> bool:
+    """In protocol version 2, a producer may abort although it has no open transaction."""
+    return request.api == "abort" and request.version >= 2
+
+
 def _may_be_raised(state: State) -> bool:
     """In protocol version 1, a coordinator keeps the epoch that it raised for an abort whose append has failed."""
     return state.name == ONGOING and state.event.transaction_version < 2
@@ -243,12 +268,16 @@ def _may_be_raised(state: State) -> bool:
 def _is_from(request: ev.TxnRequest, state: State) -> bool:
     """Whether the request comes from the producer that has the id in this state."""
     producer_id, epoch = request.producer
-    return producer_id == state.producer_id and 0 <= epoch - state.producer_epoch <= _may_be_raised(state)
+    if producer_id != state.producer_id:
+        return False
+    return epoch == state.producer_epoch or (epoch == state.producer_epoch + 1 and _may_be_raised(state))
 
 
 def _succeeds(new: Sequence[int], old: Sequence[int]) -> bool:
     """Whether a producer id and epoch are the old ones, or the first epoch of a new id."""
-    return new[1] == (old[1] if new[0] == old[0] else 0)
+    new_id, new_epoch = new
+    old_id, old_epoch = old
+    return new_epoch == (old_epoch if new_id == old_id else 0)
 
 
 def _decides(state: State, request: ev.TxnRequest) -> bool:
@@ -256,7 +285,7 @@ def _decides(state: State, request: ev.TxnRequest) -> bool:
     decision = state
     while decision.name in COMPLETED and decision.previous is not None:
         decision = decision.previous
-    producer = request.producer[0], request.producer[1] + (1 if request.version >= 2 else 0)
+    producer = _sender(request).id, _sender(request).epoch + (1 if request.version >= 2 else 0)
     is_asked = (PREPARED | COMPLETED).get(state.name) == _VERDICTS[request.api]
     return is_asked and producer in (state.producer, decision.producer)
 
@@ -269,11 +298,11 @@ def _is_initialised(new: State, old: State | None, request: ev.TxnRequest) -> bo
         return True
     if old.name not in (EMPTY, *COMPLETED):
         return False
-    if request.producer[0] < 0 or (*request.producer,) == old.producer:
+    if _sender(request).id < 0 or _sender(request) == old.producer:
         return (
             new.producer_epoch > old.producer_epoch if new.producer_id == old.producer_id else new.producer_epoch == 0
         )
-    is_retry = old.producer_epoch in (0, request.producer[1] + 1) and not _is_of_new_producer(old)
+    is_retry = old.producer_epoch in (0, _sender(request).epoch + 1) and not _is_of_new_producer(old)
     return is_retry and new.producer == old.producer
 
 
@@ -295,7 +324,7 @@ def _state(state: State | None) -> str:
 
 
 def _request(request: ev.TxnRequest) -> str:
-    sender = "a new producer" if request.producer[0] < 0 else "producer {} in epoch {}".format(*request.producer)
+    sender = "a new producer" if _sender(request).id < 0 else "producer {} in epoch {}".format(*request.producer)
     if request.api == "init":
         return f"the request of {sender} for an epoch, with a timeout of {seconds(request.timeout_us)}"
     what = " ".join((request.api, *request.partitions)) if request.group is None else f"add group {request.group}"

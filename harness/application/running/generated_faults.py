@@ -3,11 +3,15 @@
 Each episode begins at a step of the application, such as its 17th commit, which is chosen from all that it took
 without faults. So the faults fall anywhere in its life, however fast the machine is. From there the general steps of
 the nemesis go on. As in other campaigns, a seed uses only some of the episodes and kinds (swarm testing).
+
+An *episode* is a few faults that belong together. A `Generator` makes some of them, given the earlier ones in its
+`Context`; `chain`, `repeat`, `mix` and `sometimes` combine generators. An *effect*, such as CRASH or LAG, stands for
+all kinds of fault that have it. The *profile* is what the application did in a run without faults.
 """
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.wire.generated_faults import PROTOCOL_KINDS, protocol_faults
@@ -59,7 +63,22 @@ _SESSION_US, _LAG_US = 2_000_000, 4_000_000
 _SHORT_TIMEOUT_US, _LONG_ONE_IN = 10_000_000, 8
 _STAYS_DOWN_ONE_IN = 6
 _OUTAGE = "outage"
+#: The targets at a step: the broker that serves it, and the instance of the application that takes it.
 _HERE, _PEER = {"role": "here"}, {"role": "peer"}
+#: A killed instance is mostly started again this soon.
+_QUICK_RESTART_US = 200_000
+
+
+class _Episode(NamedTuple):
+    """One kind of episode.
+
+    effects: it is possible if the allowed kinds of fault have one of these.
+    """
+
+    name: str
+    weight: int
+    generator: Generator
+    effects: tuple[str, ...] = ()
 
 
 def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
@@ -68,7 +87,12 @@ def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
     for name in map(str.strip, selection.split(",")):
         if name in (BEYOND, "hold-message"):
             raise FaultError(f"{name} is for simulated clients only")
-        kinds += _ALL if name in (ALL, GENERAL) else [name] if name in _CLIENT_KINDS else selected_kinds(name, mode)
+        if name in (ALL, GENERAL):
+            kinds += _ALL
+        elif name in _CLIENT_KINDS:
+            kinds.append(name)
+        else:
+            kinds += selected_kinds(name, mode)
     return tuple(dict.fromkeys(kinds))
 
 
@@ -92,12 +116,21 @@ def generate_faults(
     faults = [Fault("kill", 0, None, episodes.step(), _HERE, remains=True)] if stays_down else []
     is_slow = max(timeouts_us, default=0) > _SHORT_TIMEOUT_US
     if (swarm := episodes.swarm()) is not None:
-        outages = [entry for entry in swarm.entries if entry[0].name == _OUTAGE]
-        faults += replace(swarm, entries=outages).episode(0)[0] if is_slow and outages else []
-        swarm = swarm.narrowed()
-        for number in range(1, 2 if is_slow else 1 + rng.between(2, 7)):
-            faults += swarm.episode(number)[0]  # the time only makes the names of its faults unique
+        faults += _episodes_of_seed(rng, swarm, is_slow)
     return [replace(fault, draws=place).to_data() for place, fault in enumerate(faults)]
+
+
+def _episodes_of_seed(rng: RandomSource, swarm: Swarm, is_slow: bool) -> list[Fault]:
+    """Return the faults of two to seven episodes. If they must outlast long timeouts, of an outage and one episode."""
+    faults: list[Fault] = []
+    outages = [(entry, weight) for entry, weight in swarm.entries if entry.name == _OUTAGE]
+    if is_slow and outages:
+        faults += replace(swarm, entries=outages).episode(0)[0]
+    swarm = swarm.narrowed()
+    episodes = 1 if is_slow else rng.between(2, 7)
+    for number in range(1, episodes + 1):
+        faults += swarm.episode(number)[0]  # the time only makes the names of its faults unique
+    return faults
 
 
 def with_grace(faults: Sequence[dict[str, Any]], grace_us: int) -> list[dict[str, Any]]:
@@ -130,15 +163,20 @@ class _Episodes:
         stays_down: bool,
     ) -> None:
         self._rng, self._profile, self._stays_down = rng, profile, stays_down
-        self._of_instances = [one for one in _OF_INSTANCES if hits_instances and one[0] in kinds]
-        self._kinds = [one for one in kinds if one not in _CLIENT_KINDS and (one in _BETWEEN_CLIENTS or not stays_down)]
-        # Stale metadata comes with the shutdown of a leader.
-        of_protocol = [one for one in kinds if one in PROTOCOL_KINDS and not (stays_down and one == StaleMetadata.name)]
-        of_protocol = [one for one in of_protocol if one != EvictFetchSessions.name or profile.has_fetch_sessions]
+        self._of_instances = [(kind, weight) for kind, weight in _OF_INSTANCES if hits_instances and kind in kinds]
+        self._kinds = [kind for kind in kinds if kind not in _CLIENT_KINDS]
+        impossible = set()
+        if stays_down:
+            self._kinds = [kind for kind in self._kinds if kind in _BETWEEN_CLIENTS]
+            impossible.add(StaleMetadata.name)  # it comes with the shutdown of a leader
+        if not profile.has_fetch_sessions:
+            impossible.add(EvictFetchSessions.name)
+        of_protocol = [kind for kind in kinds if kind in PROTOCOL_KINDS and kind not in impossible]
         self._of_protocol = [(kind, _PROTOCOL_WEIGHTS.get(kind, 1)) for kind in of_protocol]
         self._of_calls = [one for one in kinds if one in _CALL_KINDS and profile.dependencies]
         self._allowed = {*self._kinds, *self._of_calls, *of_protocol, *(kind for kind, _ in self._of_instances)}
-        self._allowed |= {"shutdown"} if StaleMetadata.name in of_protocol else set()
+        if StaleMetadata.name in of_protocol:
+            self._allowed.add("shutdown")
         self._timeouts_us = (_SESSION_US, _LAG_US, *timeouts_us)
         self._longest_us = max(self._timeouts_us) * 5 // 4 + _SESSION_US
         self._steps = [(name, weight) for name, weight in _STEPS.items() if APPLICATION + name in profile.points]
@@ -148,39 +186,39 @@ class _Episodes:
         partitions = self._profile.partitions or ("orders-0",)
         timing = FaultTiming(0, self._longest_us, _SESSION_US // 2, _SESSION_US, _LAG_US, _LAG_US, partitions)
         timing = replace(timing, quorum="zookeepers" if self._profile.mode == "zk" else "controllers")
-        entries = [(Entry(name, weight, self._anchored(one)), weight) for name, weight, one in self._table()]
+        entries = [(Entry(one.name, one.weight, self._anchored(one.generator)), one.weight) for one in self._table()]
         if not entries:
             return None
         swarm = Swarm(self._rng, timing, entries, [(self._group, 1)], by_effect(self._kinds), partitions[0])
         return replace(swarm, partition=self._rng.choice(partitions))
 
-    def _table(self) -> list[tuple[str, int, Generator]]:
-        """Return the name, the weight and the generator of each episode that the kinds allow."""
+    def _table(self) -> list[_Episode]:
+        """Return the episodes that the kinds allow."""
         hit, effects = self._at_step, by_effect(self._kinds)
         loses_broker = hit(CRASH, SILENCE)
         follows = repeat(mix((steps.react, 2), (steps.follow_up, 1)), 0, 2)
         rows = [
-            ("broken-connections", 6, (DISCONNECT,), chain(hit(DISCONNECT), repeat(self._again, 0, 4))),
-            ("late-messages", 4, (LAG,), chain(hit(LAG), sometimes(self._again, 1, 3), follows)),
-            ("lost-broker", 7, (CRASH, SILENCE), chain(loses_broker, follows)),
-            ("repeated-failure", 2, (CRASH, SILENCE), chain(loses_broker, repeat(steps.hit_again, 1, 2))),
-            ("successive-leaders", 2, (CRASH, SILENCE), chain(loses_broker, repeat(steps.depose, 1, 2))),
-            (_OUTAGE, 3, (CRASH, SILENCE), self._outage),
-            ("offline-partitions", 4, (CRASH, SILENCE), self._offline),
-            ("moving-leaders", 3, (REQUEST,), chain(sometimes(hit(LAG), 1, 2), repeat(steps.hand_over, 1, 3))),
-            ("any-faults", 3, tuple(effects), chain(hit(*effects), repeat(steps.follow_up, 0, 2))),
+            _Episode("broken-connections", 6, chain(hit(DISCONNECT), repeat(self._again, 0, 4)), (DISCONNECT,)),
+            _Episode("late-messages", 4, chain(hit(LAG), sometimes(self._again, 1, 3), follows), (LAG,)),
+            _Episode("lost-broker", 7, chain(loses_broker, follows), (CRASH, SILENCE)),
+            _Episode("repeated-failure", 2, chain(loses_broker, repeat(steps.hit_again, 1, 2)), (CRASH, SILENCE)),
+            _Episode("successive-leaders", 2, chain(loses_broker, repeat(steps.depose, 1, 2)), (CRASH, SILENCE)),
+            _Episode(_OUTAGE, 3, self._outage, (CRASH, SILENCE)),
+            _Episode("offline-partitions", 4, self._offline, (CRASH, SILENCE)),
+            _Episode("moving-leaders", 3, chain(sometimes(hit(LAG), 1, 2), repeat(steps.hand_over, 1, 3)), (REQUEST,)),
+            _Episode("any-faults", 3, chain(hit(*effects), repeat(steps.follow_up, 0, 2)), tuple(effects)),
         ]
         if self._stays_down:
-            rows = [(one, 4, (one,), chain(hit(one), repeat(self._again, 0, 2))) for one in (DISCONNECT, LAG)]
-        table = [(name, weight, one) for name, weight, needs, one in rows if effects.keys() & set(needs)]
+            rows = [_Episode(one, 4, chain(hit(one), repeat(self._again, 0, 2)), (one,)) for one in (DISCONNECT, LAG)]
+        table = [episode for episode in rows if effects.keys() & set(episode.effects)]
         if self._of_instances:
-            table.append(("lost-instance", 7, chain(self._hit_instance, sometimes(self._again, 1, 4))))
+            table.append(_Episode("lost-instance", 7, chain(self._hit_instance, sometimes(self._again, 1, 4))))
         if self._of_protocol:
-            table.append(("wrong-answers", 10, repeat(self._answer, 1, 3)))
+            table.append(_Episode("wrong-answers", 10, repeat(self._answer, 1, 3)))
         if self._of_protocol and (causes := [one for one in (DISCONNECT, LAG, CRASH) if one in effects]):
-            table.append(("answers-to-retries", 5, chain(hit(*causes), repeat(self._answer, 1, 2))))
+            table.append(_Episode("answers-to-retries", 5, chain(hit(*causes), repeat(self._answer, 1, 2))))
         if self._of_calls:
-            table.append(("failing-dependency", 10, repeat(self._hit_calls, 1, 3)))
+            table.append(_Episode("failing-dependency", 10, repeat(self._hit_calls, 1, 3)))
         return table
 
     def _group(self, timing: FaultTiming, partition: str) -> groups.Group:
@@ -226,9 +264,14 @@ class _Episodes:
 
     def _outage(self, context: Context) -> list[Fault]:
         """Take all brokers out, or all but one, for longer than a timeout. They return one by one."""
-        rng, [first] = self._rng, self._at_step(CRASH, SILENCE)(context)
-        brokers = rng.shuffled(self._profile.brokers)[rng.chance(1, 3) :] or self._profile.brokers
-        length_us, faults = rng.choice([max(self._timeouts_us)] * 4 + list(self._timeouts_us)), list[Fault]()
+        rng = self._rng
+        [first] = self._at_step(CRASH, SILENCE)(context)
+        brokers = rng.shuffled(self._profile.brokers)
+        if rng.chance(1, 3) and len(brokers) > 1:
+            brokers = brokers[1:]
+        mostly_longest = [max(self._timeouts_us)] * 4 + list(self._timeouts_us)
+        length_us = rng.choice(mostly_longest)
+        faults: list[Fault] = []
         for broker in brokers:
             fault = replace(first, target={"role": "node", "id": broker}, name=context.after(*faults).next_name)
             faults.append(replace(fault, duration_us=length_us + rng.below(_SESSION_US)))
@@ -236,7 +279,8 @@ class _Episodes:
 
     def _offline(self, context: Context) -> list[Fault]:
         """The broker that went down first returns first. It serves metadata, but is in no ISR, so it cannot lead."""
-        rng, [first] = self._rng, self._at_step(CRASH, SILENCE)(context)
+        rng = self._rng
+        [first] = self._at_step(CRASH, SILENCE)(context)
         early, *others = rng.shuffled(self._profile.brokers)
         faults = [replace(first, target={"role": "node", "id": early}, duration_us=_SESSION_US * 5 // 4)]
         soon = Trigger(FAULT_BEGAN, delay_us=_SESSION_US // 2, after=first.name)
@@ -252,9 +296,10 @@ class _Episodes:
         if context.earlier and rng.chance(2, 3):
             trigger = Trigger(rng.choice((FAULT_BEGAN, FAULT_ENDED)), after=context.earlier[-1].name)
         duration_us = log_uniform(rng, _SESSION_US // 8, rng.choice(self._timeouts_us) * 3 // 2)
-        kind, when, faults = rng.weighted(self._of_protocol), {"at_point": trigger.to_data()}, list[Fault]()
+        kind = rng.weighted(self._of_protocol)
+        when = {"at_point": trigger.to_data()}
         profile, follows_fault = self._profile, trigger.after is not None
-        for data in protocol_faults(
+        generated = protocol_faults(
             rng,
             kind,
             profile.apis,
@@ -263,7 +308,9 @@ class _Episodes:
             duration_us,
             follows_fault,
             has_fetch_sessions=profile.has_fetch_sessions,
-        ):
+        )
+        faults: list[Fault] = []
+        for data in generated:
             faults.append(replace(fault_from_data(data, "generated"), name=context.after(*faults).next_name))
         return faults
 
@@ -279,7 +326,7 @@ class _Episodes:
         """Kill or stop the instance that takes a step, or hold it for about one of its timeouts."""
         rng, kind = self._rng, self._rng.weighted(self._of_instances)
         is_brief = kind == "kill" and rng.chance(3, 4)
-        duration_us = 200_000 if is_brief else rng.choice(self._timeouts_us) * rng.between(80, 150) // 100
+        duration_us = _QUICK_RESTART_US if is_brief else rng.choice(self._timeouts_us) * rng.between(80, 150) // 100
         return [Fault(kind, duration_us, None, self.step(), _PEER, name=context.next_name)]
 
     def _anchored(self, episode: Generator) -> Callable[[Context], list[Fault]]:
@@ -295,7 +342,8 @@ class _Episodes:
                 elif not anchored:
                     anchor = trigger
                 fault = replace(fault, at_us=None, at_point=replace(trigger, from_us=0))
-                fault = replace(fault, election=fault.election and "preferred")
+                if fault.election:
+                    fault = replace(fault, election="preferred")  # an unclean one may lose data
                 anchored.append(replace(fault, duration_us=min(fault.duration_us, self._longest_us)))
             return anchored
 

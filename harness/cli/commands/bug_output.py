@@ -1,4 +1,8 @@
-"""The output of `fencepost bugs`, and of its commands `show` and `hunt`."""
+"""The output of `fencepost bugs`, and of its commands `show` and `hunt`.
+
+A known bug of Kafka can be switched on in the model; its `guards` are the methods that it overrides. `hunt` does that,
+runs campaigns until a rule catches the bug, and may shrink the failure. `Hunted` is the result for one bug.
+"""
 
 import shlex
 from collections.abc import Callable, Iterable, Sequence
@@ -90,46 +94,52 @@ def progress_callback(
     return searching
 
 
-def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_json: bool) -> None:
+def print_hunted(hunted: Sequence[Hunted], requested: int, interrupted: bool, as_json: bool) -> None:
     """Print the table, or one JSON object.
 
-    ordered: the number of bugs that were requested.
+    requested: the number of bugs that were requested.
     """
     middle = medians(hunted)
     if as_json:
         print_json({"bugs": [one.to_data() for one in hunted], "medians": middle, "interrupted": interrupted})
         return
-    are_several = any(len(one.searches) > 1 for one in hunted)
-    sizes = _SIZES if any(one.shrunk is not None for one in hunted) else ()
-    rows = []
-    for one in hunted:
-        row = [
-            one.bug.bug_id,
-            one.mode,
-            one.rule or ("interrupted" if one.interrupted else "not found"),
-            str(one.runs),
-            f"{one.cpu_seconds:.0f}",
-        ]
-        row += [" ".join(str(runs or "-") for runs in one.searches)] if are_several else []
-        for size in sizes:
-            row.append(f"{getattr(one.shrunk.before, size)} to {getattr(one.shrunk.after, size)}" if one.shrunk else "")
-        rows.append(row)
+    has_shrunk = any(one.shrunk is not None for one in hunted)
     page = Printer()
-    page.table((*_COLUMNS, *(["each search"] if are_several else []), *sizes), rows)
+    _print_table(page, hunted, has_shrunk)
     for one in hunted:
         if one.bug.needs:
             page.line(f"{one.bug.bug_id}: added to the default campaign: {', '.join(one.bug.needs)}", hang=4)
     if middle is not None and len(hunted) > 1:
         page.line(f"found {sum(one.rule is not None for one in hunted)} of {count(len(hunted), 'bug')}")
-        shrunk = (
-            f", {middle['faults']:g} faults and {middle['operations']:g} operations after shrinking"
-            if (sizes)
-            else f", in {middle['cpu_seconds']:.1f} s of CPU time"
-        )
-        page.line(f"median: {middle['runs']:g} runs to find{shrunk}")
+        if has_shrunk:
+            more = f"{middle['faults']:g} faults and {middle['operations']:g} operations after shrinking"
+        else:
+            more = f"in {middle['cpu_seconds']:.1f} s of CPU time"
+        page.line(f"median: {middle['runs']:g} runs to find, {more}")
     _print_stored(page, [one.run_directory for one in hunted if one.run_directory is not None])
     if interrupted:
-        page.line(f"ended early: interrupted at {len(hunted)} of {count(ordered, 'bug')}", style="yellow")
+        page.line(f"ended early: interrupted at {len(hunted)} of {count(requested, 'bug')}", style="yellow")
+
+
+def _print_table(page: Printer, hunted: Sequence[Hunted], has_shrunk: bool) -> None:
+    has_several_searches = any(len(one.searches) > 1 for one in hunted)
+    columns = list(_COLUMNS)
+    if has_several_searches:
+        columns.append("each search")
+    if has_shrunk:
+        columns += _SIZES
+    rows = []
+    for one in hunted:
+        without_rule = "interrupted" if one.interrupted else "not found"
+        row = [one.bug.bug_id, one.mode, one.rule or without_rule, str(one.runs), f"{one.cpu_seconds:.0f}"]
+        if has_several_searches:
+            row.append(" ".join(str(runs or "-") for runs in one.searches))
+        if one.shrunk:
+            row += [f"{getattr(one.shrunk.before, size)} to {getattr(one.shrunk.after, size)}" for size in _SIZES]
+        elif has_shrunk:
+            row += [""] * len(_SIZES)
+        rows.append(row)
+    page.table(columns, rows)
 
 
 def _print_stored(page: Printer, directories: Sequence[str]) -> None:

@@ -1,7 +1,13 @@
-"""The output of `fencepost compare`: progress, a table and bars for each measurement, and the assumptions."""
+"""The output of `fencepost compare`: progress, a table and bars for each measurement, and the assumptions.
+
+The command times the same event, such as a controller's failover, in each *mode* (ZooKeeper and KRaft) and for several
+numbers of partitions. `what` names one such measurement, and its *figures* are durations. `TABLES` says which of them
+are printed. A *claim* is a published figure, which is shown beside the one measured here.
+"""
 
 from collections.abc import Callable
 from dataclasses import asdict
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -46,15 +52,11 @@ def print_comparison(comparison: Comparison, plot: Path | None) -> None:
 def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None:
     table = TABLES[what]
     page.line((what, "bold"), f"  {table.title}")
-    rows = [
-        [
-            f"{partitions:,}",
-            MODE_NAMES[mode],
-            *(measured_duration(comparison.figures(what, mode, partitions)[column.figure]) for column in table.columns),
-        ]
-        for partitions in comparison.config.partitions
-        for mode in modes_of(what)
-    ]
+    rows = []
+    for partitions, mode in product(comparison.config.partitions, modes_of(what)):
+        figures = comparison.figures(what, mode, partitions)
+        durations = [measured_duration(figures[column.figure]) for column in table.columns]
+        rows.append([f"{partitions:,}", MODE_NAMES[mode], *durations])
     page.line()
     page.table(["partitions", "mode", *(column.head for column in table.columns)], rows, indent=2)
     page.line()
@@ -63,10 +65,10 @@ def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None
     for line in growth_lines(comparison, what):
         page.line(f"  {line}", hang=4)
     for claim in CLAIMS:
-        here = claim.here(comparison) if claim.what == what else None
-        if claim.what == what:
-            page.line(f"  published: {claim.says} ({claim.source})", hang=4, style="dim")
-        if here is not None:
+        if claim.what != what:
+            continue
+        page.line(f"  published: {claim.says} ({claim.source})", hang=4, style="dim")
+        if (here := claim.here(comparison)) is not None:
             page.line(f"       here: {here}", hang=13)
     page.line()
 
@@ -83,11 +85,12 @@ def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
     width = max(len(f"{partitions:,}") for partitions in comparison.config.partitions)
     # Leave room for the number of partitions, the mode and the value.
     room = BAR if page.width is None else min(BAR, page.width - width - 24)
-    return [
-        f"{f'{partitions:,}' if mode == modes_of(what)[0] else '':>{width}} {MODE_NAMES[mode]:<9} "
-        f"{page.block * max(1, round(room * value / longest))} {measured_duration(value)}"
-        for partitions, mode, value in values
-    ]
+    lines = []
+    for partitions, mode, value in values:
+        label = f"{partitions:,}" if mode == modes_of(what)[0] else ""
+        bar = page.block * max(1, round(room * value / longest))
+        lines.append(f"{label:>{width}} {MODE_NAMES[mode]:<9} {bar} {measured_duration(value)}")
+    return lines
 
 
 # --- JSON -------------------------------------------------------------------------------------------------------------

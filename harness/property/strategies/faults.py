@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cache
 from itertools import product
-from typing import Any
+from typing import Any, NamedTuple
 
 from hypothesis import strategies as st
 
@@ -41,6 +41,18 @@ _ROLES = ("broker", "broker", "active-controller", "standby-controller", "client
 _COUNTS = (1, 2, 3, 5, 8)
 #: Each fault of a sequence is dropped with a chance of about 1 in this number. Shrinking drops the unneeded ones.
 _DROP_ONE_IN = 15
+
+
+class _Variant(NamedTuple):
+    """A fault without its time and duration.
+
+    point, hit: the failpoint at which it begins, if any, and the number of that failpoint's hit.
+    """
+
+    kind: str
+    fields: dict[str, Any]
+    point: str | None = None
+    hit: int = 1
 
 
 class GeneratedTarget(dict[str, Any]):
@@ -97,14 +109,14 @@ def fault_at(
 
     Every fault uses the same few draws, because Hypothesis shrinks by deleting only short runs of draws.
     """
-    kind, fields, point = draw(st.sampled_from(_variants(mode, tuple(kinds or kinds_of(mode)), _points(mode))))
+    kind, fields, point, hit = draw(st.sampled_from(_variants(mode, tuple(kinds or kinds_of(mode)), _points(mode))))
     at_us, target = draw(times), draw(targets(mode, topics))
     length_us = draw(_grid(_DURATION_US, max(_DURATION_US, duration_us // 2), _DURATION_US))
     if KINDS[kind].has_target:
         fields = {"target": target, **fields}
     if point is None:
         return Fault(kind, length_us, at_us, draws=0, **fields)
-    return Fault(kind, length_us, None, Trigger(point[0], point[1], at_us), draws=0, **fields)
+    return Fault(kind, length_us, None, Trigger(point, hit, at_us), draws=0, **fields)
 
 
 def mild_faults(at_us: int, mode: str, topics: Sequence[str], kinds: Sequence[str] | None) -> Iterator[Fault]:
@@ -115,14 +127,18 @@ def mild_faults(at_us: int, mode: str, topics: Sequence[str], kinds: Sequence[st
         {"role": "active-controller"},
         {"role": "zookeeper" if mode == "zk" else "broker"},
     )
-    firsts: dict[tuple[str, tuple[str, int] | None], dict[str, Any]] = {}
-    for kind, fields, point in variants:
-        if point is None or KINDS[kind].trigger_refusal(None):
-            firsts.setdefault((kind, point), fields)
-    for (kind, point), fields in firsts.items():
-        when: dict[str, Any] = {"at_us": at_us} if point is None else {"at_point": Trigger(point[0], 1, at_us)}
-        for target in [{"target": role} for role in roles] if KINDS[kind].has_target and point is None else [{}]:
-            yield Fault(kind, _DURATION_US, **when, **{**target, **fields})
+    mildest: dict[tuple[str, str | None], dict[str, Any]] = {}
+    for kind, fields, point, _ in variants:
+        if point is None or _needs_message(kind):
+            mildest.setdefault((kind, point), fields)
+    for (kind, point), fields in mildest.items():
+        if point is not None:
+            yield Fault(kind, _DURATION_US, at_point=Trigger(point, 1, at_us), **fields)
+        elif KINDS[kind].has_target:
+            for role in roles:
+                yield Fault(kind, _DURATION_US, at_us, target=role, **fields)
+        else:
+            yield Fault(kind, _DURATION_US, at_us, **fields)
 
 
 def later(fault: Fault, by_us: int) -> Fault:
@@ -133,37 +149,38 @@ def later(fault: Fault, by_us: int) -> Fault:
 
 
 @cache
-def _variants(
-    mode: str, kinds: tuple[str, ...], points: tuple[str, ...]
-) -> list[tuple[str, dict[str, Any], tuple[str, int] | None]]:
-    """List each (kind, fields, failpoint). A quarter of those with a failpoint target the node that hits it."""
+def _variants(mode: str, kinds: tuple[str, ...], points: tuple[str, ...]) -> list[_Variant]:
+    """List the variants to sample from, the simplest first. Repetitions make a variant more likely."""
     for name in kinds:
         if name not in KINDS:
             raise InputError(f"kinds: {unknown_kind(name, KINDS)}")
-    fields = {kind: _own_fields(kind, mode) for kind in KINDS if KINDS[kind].needs}
-    longest = max(len(variants) for variants in fields.values())
+    fields = {kind: _own_fields(kind, mode) for kind in KINDS}
+    longest = max(map(len, fields.values()))
+    timed_kinds = [kind for kind in kinds if not _needs_message(kind)]
+    # Each kind gets the same number of variants, so one with few repeats them.
+    timed = [
+        _Variant(kind, fields[kind][place % len(fields[kind])]) for place in range(longest) for kind in timed_kinds
+    ]
+    at_points = [variant for kind in timed_kinds if not KINDS[kind].needs for variant in _at_points(kind, points)]
     at_messages = [
-        (kind, {"target": {"role": "here"}}, (SENT + message, 1))
-        for kind in kinds
-        if KINDS[kind].trigger_refusal(None)
+        _Variant(kind, {"target": {"role": "here"}}, SENT + message)
+        for kind in filter(_needs_message, kinds)
         for message in MESSAGES[mode]
     ]
-    kinds = tuple(kind for kind in kinds if not KINDS[kind].trigger_refusal(None))
-    # Each kind has the same number of variants, and three faults in four have no failpoint.
-    plain = [
-        (kind, variants[place % len(variants)], None)
-        for place in range(longest)
-        for kind in kinds
-        for variants in [fields.get(kind, [{}])]
-    ]
-    at_points = [
-        (kind, {"target": {"role": "here"}} if place % 4 == 0 and KINDS[kind].has_target else {}, point)
-        for kind in kinds
-        if kind not in fields
-        for place, point in enumerate((name, count) for count in _COUNTS for name in points)
-    ]
-    often = 1 + 3 * len(at_points) // max(1, len(plain))
-    return [*(variant for _ in range(often) for variant in (*plain, *at_messages[:longest])), *at_points, *at_messages]
+    repetitions = 1 + 3 * len(at_points) // max(1, len(timed))  # so that three faults in four have no failpoint
+    return (timed + at_messages[:longest]) * repetitions + at_points + at_messages
+
+
+def _needs_message(kind: str) -> bool:
+    """Whether a kind of fault cannot begin at a fixed time, but only when a message is sent."""
+    return bool(KINDS[kind].trigger_refusal(None))
+
+
+def _at_points(kind: str, points: tuple[str, ...]) -> Iterator[_Variant]:
+    """Yield a kind's variants at failpoints. Every fourth targets the node that hits the failpoint."""
+    for place, (hit, point) in enumerate(product(_COUNTS, points)):
+        targets_here = place % 4 == 0 and KINDS[kind].has_target
+        yield _Variant(kind, {"target": {"role": "here"}} if targets_here else {}, point, hit)
 
 
 def _own_fields(kind: str, mode: str) -> list[dict[str, Any]]:

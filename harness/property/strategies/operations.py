@@ -6,6 +6,7 @@ what the checkers need: topic creation, late writes that must succeed, and the f
 
 from collections.abc import Iterable, Sequence
 from functools import cache
+from itertools import product
 from typing import Any
 
 from hypothesis import strategies as st
@@ -33,6 +34,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.model.client.operation import READ_COMMITTED
 
+#: Start times are multiples of this.
 _AT_US = 10_000
 #: The maximum number of operations in a burst, and the time between them.
 _BURST, _BURST_GAP_US = 20, 20_000
@@ -96,8 +98,11 @@ def operation_at(
     client = draw(st.integers(0, clients - 1))
     if f in ("poll", "commit-offsets", "subscribe") or (f == "txn" and "topics" in fields):
         fields = {**membership(client), **fields}
-    if f in ("txn", "transform"):
-        f, fields = "txn", {"key": f"{PREFIX}-{'worker-' if f == 'transform' else ''}{client}", **fields}
+    if f == "txn":
+        fields = {"key": f"{PREFIX}-{client}", **fields}
+    elif f == "transform":
+        f = "txn"
+        fields = {"key": f"{PREFIX}-worker-{client}", **fields}
     if "asked" in KINDS[f].fields:
         fields = {**fields, "asked": False}
     return ClientOperation(read_operation({"at_us": at_us, "client": client, "f": f, **fields}, "the strategy"))
@@ -151,8 +156,10 @@ def transactions(
 def bursts(draw: st.DrawFn, operation: st.SearchStrategy[ClientOperation]) -> list[ClientOperation]:
     """Repeat one operation in quick succession. Writes rotate through the partitions."""
     first, size = draw(operation), draw(st.integers(1, _BURST))
+    if first["f"] == "txn":
+        size = min(size, _TRANSACTION_BURST)
     burst = []
-    for place in range(min(size, _TRANSACTION_BURST) if first["f"] == "txn" else size):
+    for place in range(size):
         one = ClientOperation({**first, "at_us": first["at_us"] + place * _BURST_GAP_US})
         if first["f"] == "produce":
             one["partition"] = (first["partition"] + place) % PARTITIONS
@@ -201,8 +208,14 @@ def _topics(operation: dict[str, Any]) -> list[str]:
     """Return the topics that an operation needs."""
     if operation.get("f") == "produce":
         return [str(operation.get("topic"))]
-    sent = [step[1] for step in operation.get("steps", ()) if step[0] != "lose-group" and step[2:]]
-    return [str(topic) for topic in (*operation.get("topics", ()), *sent, *filter(None, [operation.get("output")]))]
+    topics = list(operation.get("topics", ()))
+    for name, *arguments in operation.get("steps", ()):
+        is_send = name != "lose-group" and len(arguments) >= 2  # a send has a topic and a partition
+        if is_send:
+            topics.append(arguments[0])
+    if operation.get("output"):
+        topics.append(operation["output"])
+    return list(map(str, topics))
 
 
 @cache
@@ -218,40 +231,16 @@ def _templates(functions: tuple[str, ...], brokers: int, topics: tuple[str, ...]
 
 
 def _variants(brokers: int, topics: tuple[str, ...]) -> dict[str, list[dict[str, Any]]]:
+    """Return the possible fields of each function, the simplest first."""
     names = partition_names(topics)
-    durable = [(-1, idempotent) for idempotent in _examples("produce", "idempotent")]
-    writes = [
-        {"topic": topic, "partition": index, "count": count, "acks": acks, "idempotent": idempotent}
-        for acks, idempotent in (*durable * 4, *((acks, False) for acks in _examples("produce", "acks") if acks != -1))
-        for count in _examples("produce", "count")
-        for topic in topics
-        for index in range(PARTITIONS)
-    ]
-    # Avoid a single replica where possible, because its power loss would legitimately lose acknowledged records.
-    replicas = [
-        [(first + place) % brokers + 1 for place in range(size)]
-        for size in range(min(2, brokers), min(3, brokers) + 1)
-        for first in range(brokers)
-    ]
     consumer = [{"topics": list(topics)}]
     return {
-        "produce": writes,
+        "produce": _writes(topics),
         "poll": consumer,
         "commit-offsets": consumer,
         "subscribe": consumer,
         "txn": _transactions(topics),
-        "transform": [
-            {
-                "steps": steps,
-                "end": end,
-                "group": PIPELINE,
-                "topics": [topics[0]],
-                "output": OUTPUT,
-                "isolation_level": READ_COMMITTED,
-            }
-            for end in _ENDS
-            for steps in ([], [_PAUSE], [["offsets"], _PAUSE], [["lose-group", "leave"], _PAUSE])
-        ],
+        "transform": _transforms(topics[0]),
         "fetch-offsets": [
             {"group": group, "partitions": partitions_of(topics), "require_stable": stable}
             for stable in _examples("fetch-offsets", "require_stable")
@@ -269,8 +258,32 @@ def _variants(brokers: int, topics: tuple[str, ...]) -> dict[str, list[dict[str,
             for kind in _examples("elect-leader", "election_type")
             for name in names
         ],
-        "reassign": [{"key": name, "replicas": order} for order in replicas for name in names],
+        "reassign": [{"key": name, "replicas": order} for order in _assignments(brokers) for name in names],
     }
+
+
+def _writes(topics: tuple[str, ...]) -> list[dict[str, Any]]:
+    """Return the kinds of `produce`. Those with acks=all, which Kafka must not lose, are listed four times."""
+    durable = [{"acks": -1, "idempotent": idempotent} for idempotent in _examples("produce", "idempotent")]
+    weak = [{"acks": acks, "idempotent": False} for acks in _examples("produce", "acks") if acks != -1]
+    choices = product(durable * 4 + weak, _examples("produce", "count"), topics, range(PARTITIONS))
+    return [
+        {"topic": topic, "partition": index, "count": count, **settings} for settings, count, topic, index in choices
+    ]
+
+
+def _assignments(brokers: int) -> list[list[int]]:
+    """Return lists of two and of three consecutive brokers. A single replica may lose records in a power loss."""
+    ring = list(range(1, brokers + 1)) * 2
+    sizes = sorted({min(2, brokers), min(3, brokers)})
+    return [ring[first : first + size] for size in sizes for first in range(brokers)]
+
+
+def _transforms(topic: str) -> list[dict[str, Any]]:
+    """Return the kinds of a worker's transaction: prompt, slow, slow after its offsets, and no longer in its group."""
+    common = {"group": PIPELINE, "topics": [topic], "output": OUTPUT, "isolation_level": READ_COMMITTED}
+    kinds: list[list[Any]] = [[], [_PAUSE], [["offsets"], _PAUSE], [["lose-group", "leave"], _PAUSE]]
+    return [{"steps": steps, "end": end, **common} for end in _ENDS for steps in kinds]
 
 
 def _transactions(topics: tuple[str, ...]) -> list[dict[str, Any]]:

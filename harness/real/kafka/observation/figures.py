@@ -18,16 +18,16 @@ def figures(header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
     written = Counter(event.type for event in events if isinstance(event, Produce) for _ in event.records)
     unknown = f"; {written[INFO]:,} indeterminate" if INFO in written else ""
     denied = sorted({event.f for event in events if is_denied(event.error)})
-    notes = {
-        "rate": _low_rate(header, events),
-        "denied": [f"the user lacks the rights for {', '.join(denied)}"] if denied else [],
-    }
-    return {
+    lines = {
         "release": [f"Kafka {header.release}"] if header.release else [],
         "written": [f"{written[OK]:,} of {count(written[INVOKE], 'record')} acknowledged{unknown}"] if written else [],
-        **_transactions(events),
-        **{label: lines for label, lines in notes.items() if lines},
     }
+    lines |= _transactions(events)
+    if low_rate := _low_rate(header, events):
+        lines["rate"] = low_rate
+    if denied:
+        lines["denied"] = [f"the user lacks the rights for {', '.join(denied)}"]
+    return lines
 
 
 def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
@@ -53,13 +53,13 @@ def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
 def _low_rate(header: Header, events: Sequence[Event]) -> list[str]:
     """Return a warning if the clients began less than half of the requested operations."""
     load = header.load
-    end_us = min(load["end_us"], events[-1].time_us) if load and events else 0
-    if not load or end_us <= load["begin_us"]:
+    if not load or not events:
         return []
-    begun = sum(
-        event.type == INVOKE and event.f in _LOAD and load["begin_us"] <= event.time_us < end_us for event in events
-    )
-    per_second = begun * 1_000_000 / (end_us - load["begin_us"])
+    begin_us, end_us = load["begin_us"], min(load["end_us"], events[-1].time_us)
+    if end_us <= begin_us:
+        return []
+    begun = [one for one in events if one.type == INVOKE and one.f in _LOAD and begin_us <= one.time_us < end_us]
+    per_second = len(begun) * 1_000_000 / (end_us - begin_us)
     if 2 * per_second >= load["rate"]:
         return []
     return [
