@@ -190,7 +190,9 @@ def _is_unclean(election: Election) -> bool:
 def _fault(partition: PartitionLedger, node: int, entry: LogEntry) -> DiskFault | None:
     """Return the node's last disk fault that took the entry."""
     log = partition.replicas.get(node)
-    for fault in reversed(log.faults if log is not None else ()):
+    if log is None:
+        return None
+    for fault in reversed(log.faults):
         if fault.lost(entry) or (partition.forks and any(map(entry.is_like, fault.still_lost))):
             return fault
     return None

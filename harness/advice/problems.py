@@ -119,8 +119,10 @@ def problems(subject: Subject, known: Circumstances, table: Table) -> list[Probl
     """
     found = [*_unmodelled(subject, known), *_not_given(subject, known)]
     if not any(one.voids for one in found):
-        found += _of_topics(subject, subject.state, known, table) if subject.state else ()
-        found += _of_offsets(subject, subject.offsets_state, known) if subject.offsets_state else ()
+        if subject.state:
+            found += _of_topics(subject, subject.state, known, table)
+        if subject.offsets_state:
+            found += _of_offsets(subject, subject.offsets_state, known)
     return sorted(found, key=lambda one: one.headline is None)
 
 
@@ -157,22 +159,22 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
     factor, minimum = setting_names(subject)
     names, brokers = some(subject.topics) if subject.topics else "a new topic", subject.spec.shape.brokers
     replicas = factor if subject.is_transaction_log or not subject.topics else "the replication factor"
-    waits = subject.spec.producer_properties.get("acks", "all") in ("all", "-1")
+    has_acks_all = subject.spec.producer_properties.get("acks", "all") in ("all", "-1")
     what = "transaction" if subject.is_transaction_log else "write"
     if state.assigned > brokers:
         yield Problem(
             f"Add brokers or lower {replicas}: {names} needs {state.assigned} brokers and cannot be created",
-            f"Kafka refuses every {what}",
-            f"{names} cannot be created",
+            headline=f"Kafka refuses every {what}",
+            gap=f"{names} cannot be created",
             voids=True,
             writes_us=PERMANENT_US,
         )
-    elif waits and state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
+    elif has_acks_all and state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
         yield Problem(
             f"{names} has {count(state.assigned, 'replica')} and a minimum of "
             f"{state.minimum}, which gives NOT_ENOUGH_REPLICAS before 3.7",
-            f"Kafka refuses every {what}, without any failure",
-            f"every write to {names} is refused",
+            headline=f"Kafka refuses every {what}, without any failure",
+            gap=f"every write to {names} is refused",
             changes=_more_replicas(subject, factor, state, state.minimum + 1),
             voids=True,
             writes_us=PERMANENT_US,
@@ -180,23 +182,23 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
     elif not state.has_leader:
         yield Problem(
             f"Restart the replicas of {names}: a partition has no leader",
-            "a partition is offline",
-            f"a partition of {names} is offline",
+            headline="a partition is offline",
+            gap=f"a partition of {names} is offline",
             voids=True,
             writes_us=UNTIL_REPAIRED_US,
         )
     elif state.is_degraded:
-        is_refused = waits and state.in_sync < min(state.minimum, state.assigned)
+        is_refused = has_acks_all and state.in_sync < min(state.minimum, state.assigned)
         yield Problem(
             f"Bring {names} back in sync: a partition has {state.in_sync} of {state.assigned} replicas in sync"
             + (f", fewer than {minimum}={state.minimum}" if is_refused else ""),
-            f"a partition refuses every {what} now" if is_refused else None,
-            f"a replica of {names} that is out of sync may be elected" if subject.is_unclean else None,
-            _ALL - ONE_NODE if state.in_sync > 1 else _ALL,
+            headline=f"a partition refuses every {what} now" if is_refused else None,
+            gap=f"a replica of {names} that is out of sync may be elected" if subject.is_unclean else None,
+            rows=_ALL - ONE_NODE if state.in_sync > 1 else _ALL,
             writes_us=UNTIL_REPAIRED_US if is_refused else None,
         )
     elif (
-        waits
+        has_acks_all
         and state.minimum >= state.assigned
         and _stops(table, "broker")
         and (state.assigned > 1 or subject.is_transaction_log)
@@ -229,15 +231,15 @@ def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iter
     if state.assigned > subject.spec.shape.brokers:
         yield Problem(
             f"Add brokers or lower {OFFSETS_REPLICATION}: {OFFSETS_TOPIC} needs {state.assigned} brokers",
-            no_group,
-            f"{OFFSETS_TOPIC} cannot be created" if known.has_consumers else None,
+            headline=no_group,
+            gap=f"{OFFSETS_TOPIC} cannot be created" if known.has_consumers else None,
         )
     elif state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
         yield Problem(
             f"{OFFSETS_TOPIC} has {count(state.assigned, 'replica')} "
             f"and a minimum of {state.minimum}, so before 3.7 every commit is refused",
-            no_group,
-            "every commit of an offset is refused",
+            headline=no_group,
+            gap="every commit of an offset is refused",
             groups_us=PERMANENT_US,
             changes=_more_replicas(subject, OFFSETS_REPLICATION, state, state.minimum + 1),
         )
@@ -247,8 +249,8 @@ def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iter
         yield Problem(
             f"Bring {OFFSETS_TOPIC} back in sync: a partition has "
             + (f"{state.in_sync} of {state.assigned} replicas in sync" if state.has_leader else "no leader"),
-            "some consumer groups cannot commit now" if is_refused else None,
-            f"a replica of {OFFSETS_TOPIC} that is out of sync may be elected" if is_unsure else None,
+            headline="some consumer groups cannot commit now" if is_refused else None,
+            gap=f"a replica of {OFFSETS_TOPIC} that is out of sync may be elected" if is_unsure else None,
             groups_us=UNTIL_REPAIRED_US if is_refused else None,
         )
     elif state.minimum >= state.assigned > 1:

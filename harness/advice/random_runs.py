@@ -47,15 +47,31 @@ def random_spec(subject: Subject, seed: int) -> RunSpec:
 def check_run(spec: RunSpec) -> FailureOutcome:
     """Run a spec. A run without a fault is set aside. Every other gap, such as a crashed checker, stays one."""
     result = run(spec)
-    violations = [
-        violation
-        for one in result.results
-        if not one.crashed
-        for violation in one.violations
-        if violation.rule != _DUPLICATE or config_of(spec).producer.enable_idempotence
-    ]
+    violations = [violation for checker in result.results if not checker.crashed for violation in checker.violations]
+    if not config_of(spec).producer.enable_idempotence:
+        violations = [violation for violation in violations if violation.rule != _DUPLICATE]
     messages = {violation.rule: violation.message for violation in reversed(violations)}
     rule = next((rule for rule in _LOSS_RULES if rule in messages), None)
+    outcome = _outcome_without_loss(result, violations)
+    if rule is None:
+        outcome.evidence.gap(*(f"a run with random faults broke the rule {name}" for name in sorted(messages)))
+        return replace(outcome, other_rules=tuple(sorted(messages)))
+    losses = [violation for violation in violations if violation.rule in (*_LOSS_RULES, NOWHERE.name)]
+    records = _loss([violation for violation in losses if not _is_of_offsets(violation)])
+    offsets = _loss([violation for violation in losses if _is_of_offsets(violation)])
+    return replace(
+        outcome,
+        records=records,
+        offsets=offsets or outcome.offsets,
+        spec=result.spec,
+        rule=rule,
+        example=messages.get(ACKED.name, messages[rule]),
+        faults=_faults_before(result, min(violation.time_us for violation in losses)),
+    )
+
+
+def _outcome_without_loss(result: RunResult, violations: list[Violation]) -> FailureOutcome:
+    """Return what the run shows apart from losses: its evidence, its gaps and its duplicates."""
     gaps = _gaps(result)
     is_set_aside = not violations and not gaps and not injected_faults(result.events)
     evidence = Evidence(gaps=[f"in a run with random faults, {gap}" for gap in gaps])
@@ -66,27 +82,11 @@ def check_run(spec: RunSpec) -> FailureOutcome:
         if not gaps and not _has_acknowledged_records(result):
             evidence.gap(NOTHING_ACKNOWLEDGED)
     has_commits = any(event.f == "commit-offsets" and event.type == OK for event in result.events)
-    outcome = FailureOutcome(
+    return FailureOutcome(
         evidence,
         offsets=DataLoss.KEPT if has_commits else None,
         duplicates=any(found.rule == _DUPLICATE for one in result.results for found in one.violations),
         is_set_aside=is_set_aside,
-    )
-    if rule is None:
-        evidence.gap(*(f"a run with random faults broke the rule {name}" for name in sorted(messages)))
-        return replace(outcome, other_rules=tuple(sorted(messages)))
-    losses = [violation for violation in violations if violation.rule in (*_LOSS_RULES, NOWHERE.name)]
-    records, offsets = (
-        _loss([violation for violation in losses if _is_of_offsets(violation) == wanted]) for wanted in (False, True)
-    )
-    return replace(
-        outcome,
-        records=records,
-        offsets=offsets or outcome.offsets,
-        spec=result.spec,
-        rule=rule,
-        example=messages.get(ACKED.name, messages[rule]),
-        faults=_faults_before(result, min(violation.time_us for violation in losses)),
     )
 
 

@@ -188,9 +188,8 @@ def _during_maintenance(layout: Layout) -> Iterator[Entry]:
         row = _by_kind(kind, "crash", "power", "disk") + ("-during-maintenance" if down == 1 else "-several-down")
         for position in (LEADER, *followers[down : down + 1]):
             yield Entry(row, Scenario((Hit(kind, position),), active, stops), kind in _KEY_KINDS and position == LEADER)
-        if down == 1:
-            for position in layout.dedicated[:1]:
-                yield Entry(_pair_row(kind), Scenario((Hit(kind, position),), active, stops), False)
+        if down == 1 and layout.dedicated:
+            yield Entry(_pair_row(kind), Scenario((Hit(kind, layout.dedicated[0]),), active, stops), False)
     for kind, member in product(KINDS, layout.dedicated[1:2]):
         for position in (LEADER, layout.dedicated[0]):
             yield Entry(_pair_row(kind), Scenario((Hit(kind, position),), active, _hits([member])), False)

@@ -7,6 +7,7 @@ The parts are added to a `_Page` in the order of their importance, each only if 
 first. If they do not all fit, the page is built again with a shorter table, and then with shorter sentences.
 """
 
+import math
 import textwrap
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -91,23 +92,54 @@ class _Page:
         ]
 
     def add(self, part: int, lines: Sequence[Line], reserve: int | None = None) -> bool:
-        """Add lines.
+        """Add lines, and return whether they were added.
 
         reserve: add them only if so many lines stay free.
         """
-        size = sum(1 + max(0, len(line.text) - 1) // self.width for line in (*self.lines(), *lines))
-        # A narrower terminal gets the same content in more lines.
-        if reserve is not None and size + reserve > MOST_LINES * max(WIDTH, self.width) // self.width:
+        if reserve is not None and not self.has_room(lines, reserve):
             return False
         self._parts[part] += lines
         return True
 
+    def has_room(self, lines: Sequence[Line], reserve: int) -> bool:
+        heights = [max(1, math.ceil(len(line.text) / self.width)) for line in (*self.lines(), *lines)]
+        # A narrower terminal gets the same content in more lines.
+        return sum(heights) + reserve <= MOST_LINES * max(WIDTH, self.width) // self.width
+
     def lines(self) -> list[Line]:
-        return [line for part in self._parts if part for line in (Line(""), *part)][1:]
+        lines: list[Line] = []
+        for part in self._parts:
+            if lines and part:
+                lines.append(Line(""))
+            lines += part
+        return lines
 
 
 def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = WIDTH) -> list[Line]:
     """Return the lines. What does not fit is counted in the last ones, and left to --verbose."""
+    page, left_out = _page_with_changes(advice, summary, around, width)
+    unshown = [count(left_out, "more change")] if left_out else []
+    page.add(_TABLE, page.wrapped(_unknown(advice), most=2), _LAST_LINES)
+    if around.replay:
+        page.add(_END, [Line(f"replay a loss: {around.replay}", is_command=True)], _LAST_LINES)
+    if not summary.needed:
+        for text in summary.optional:
+            page.add(_ACTIONS, page.wrapped(f"optional: {text}.", "  "), _LAST_LINES)
+    unshown_notes = 0
+    for text in around.notes:
+        if not page.add(_END, page.wrapped(text, "note: ", most=3), _LAST_LINES):
+            unshown_notes += 1
+    if unshown_notes:
+        unshown.append(count(unshown_notes, "more note"))
+    hint = " --patch has a diff." if summary.has_patch else ""
+    if advice.verdict == INVALID and not (advice.plan.gated or summary.still_lost or unshown or hint):
+        hint = _WITHOUT_GATES
+    page.add(_END, page.wrapped(f"--verbose has {joined([*unshown, 'the details'])}.{hint}", most=1))
+    return page.lines()
+
+
+def _page_with_changes(advice: Advice, summary: Summary, around: Surroundings, width: int) -> tuple[_Page, int]:
+    """Return the most detailed page on which all changes fit, or else the shortest, and how many it leaves out."""
     table = advice.table
     groups_differ = any((row.groups_us or 0) >= UNTIL_REPAIRED_US > (row.writes_us or 0) for row in table.values())
     forms = _TABLE_FORMS if groups_differ else _TABLE_FORMS[1:]
@@ -119,22 +151,9 @@ def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = 
         page = _Page(width)
         _add_essentials(page, advice, summary, around.cluster, _condensed(table, around.times, page, columns, most))
         left_out = _add_changes(page, changes)
-        if not left_out and page.add(_END, [], _LAST_LINES):
+        if not left_out and page.has_room([], _LAST_LINES):
             break
-    unshown = [count(left_out, "more change")] if left_out else []
-    page.add(_TABLE, page.wrapped(_unknown(advice), most=2), _LAST_LINES)
-    if around.replay:
-        page.add(_END, [Line(f"replay a loss: {around.replay}", is_command=True)], _LAST_LINES)
-    if not summary.needed:
-        for text in summary.optional:
-            page.add(_ACTIONS, page.wrapped(f"optional: {text}.", "  "), _LAST_LINES)
-    notes = [text for text in around.notes if not page.add(_END, page.wrapped(text, "note: ", 3), _LAST_LINES)]
-    unshown += [count(len(notes), "more note")] if notes else []
-    hint = " --patch has a diff." if summary.has_patch else ""
-    if advice.verdict == INVALID and not (advice.plan.gated or summary.still_lost or unshown or hint):
-        hint = _WITHOUT_GATES
-    page.add(_END, page.wrapped(f"--verbose has {joined([*unshown, 'the details'])}.{hint}", most=1))
-    return page.lines()
+    return page, left_out
 
 
 def _add_essentials(page: _Page, advice: Advice, summary: Summary, cluster: str, table: list[Line]) -> None:
@@ -187,7 +206,8 @@ def _gates(advice: Advice, page: _Page) -> Iterator[Line]:
             if (rows := [name for name, its in results.items() if its == wanted])
         ]
         label = f"Gates {GATE_WORDS[wanted].upper()}" if wanted == verdict else GATE_WORDS[wanted]
-        parts += [f"{label}: {' '.join(named)}"] if named else []
+        if named:
+            parts.append(f"{label}: {' '.join(named)}")
     yield from (Line(line.text, verdict) for line in page.wrapped("; ".join(parts), most=3))
 
 
@@ -220,16 +240,17 @@ def _condensed(table: dict[str, RowResult], times: int, page: _Page, columns: in
         alike.setdefault((_data(row), *(_stop(row, one) for one in downtimes_us(row))), []).append(name)
     rows = [(["data", "writes", "groups"][: 1 + columns], "failure")]
     for (data, *stops), names in sorted(alike.items(), key=lambda entry: _DATA.index(entry[0][0])):
-        longest_us = [max(downtimes_us(table[name])[place] or 0 for name in names) for place in range(len(stops))]
-        cells = [
-            stop or (f"pause {downtime_words(time_us, times)}" if time_us else "go on")
-            for stop, time_us in zip(stops, longest_us, strict=True)
-        ]
+        cells = []
+        for column, stop in enumerate(stops):
+            longest_us = max(downtimes_us(table[name])[column] or 0 for name in names)
+            pause = f"pause {downtime_words(longest_us, times)}" if longest_us else "go on"
+            cells.append(stop or pause)
         rows.append(([str(data), *cells], ", ".join(_name(name, table[name]) for name in names)))
     widths = [max(len(cells[place]) for cells, _ in rows) + 2 for place in range(1 + columns)]
-    lines = [
-        line for cells, names in rows for line in page.wrapped(names, "".join(map(str.ljust, cells, widths)), most)
-    ]
+    lines = []
+    for cells, failures in rows:
+        lead = "".join(cell.ljust(width) for cell, width in zip(cells, widths, strict=True))
+        lines += page.wrapped(failures, lead, most)
     return [Line(lines[0].text, is_heading=True), *lines[1:]]
 
 

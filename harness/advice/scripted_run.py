@@ -103,7 +103,8 @@ class ScriptedRun:
         for hit in scenario.earlier:
             if scenario.is_rolling:
                 # Clients learn of new leaders only from an error.
-                for client in (FIRST, SECOND, *([CONSUMER] if self._has_groups else [])):
+                clients = (FIRST, SECOND, CONSUMER) if self._has_groups else (FIRST, SECOND)
+                for client in clients:
                     self._clients.serves(client, self._waits.resume_us)
             self._fail([hit], losing_power)
             if scenario.is_rolling:

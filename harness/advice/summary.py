@@ -23,16 +23,14 @@ from fencepost.harness.advice.words import when
 from fencepost.harness.cluster_files.facts import FactName
 
 #: The levels of risk, worst first. JSON has them as `risk`.
-BROKEN, ONE, LAGGING, DURING_MAINTENANCE, NOT_ASSESSED, RARE, NONE = (
-    "not-working",
-    "one-failure",
-    "one-copy",
-    "maintenance",
-    "unknown",
-    "rare-combination",
-    "none",
-)
+BROKEN = "not-working"
+ONE = "one-failure"
+LAGGING = "one-copy"
+DURING_MAINTENANCE = "maintenance"
 EXPIRING = "expired-offsets"
+NOT_ASSESSED = "unknown"
+RARE = "rare-combination"
+NONE = "none"
 _WORDS = {
     EXPIRING: "a consumer group that stops for three days loses its offsets",
     ONE: "one ordinary failure loses acknowledged data",
@@ -76,8 +74,10 @@ def summary_of(advice: Advice, without_effect: Sequence[str], remedies: Remedies
     without_effect: remarks on settings that have no effect.
     """
     found = [one for group in advice.groups for one in group.problems if not one.changes]
-    texts = (*without_effect, *(one.text for one in sorted(found, key=lambda one: one.headline is None)))
-    first = [*fault_lines(advice.deployment), *(Sentence(text, text) for text in texts)]
+    found.sort(key=lambda problem: problem.headline is None)  # only the gravest have a headline
+    texts = [*without_effect, *(problem.text for problem in found)]
+    # What no setting can fix comes first, then the settings, then what the files leave open.
+    first = [*fault_lines(advice.deployment), *(Sentence(whole=text, brief=text) for text in texts)]
     questions = question_lines(advice.deployment)
     needed = [*first, *remedies.needed, *questions]
     risk = _risk(advice)
@@ -126,13 +126,10 @@ def _headline(advice: Advice, risk: str, has_actions: bool) -> tuple[str, str]:
     passes = " The gates pass." if gate == VALID else ""
     if problem is not None:
         return INVALID, f"Change needed: {problem}.{passes}"
+    if gate == INVALID and risk == NOT_ASSESSED:
+        return INVALID, "A gate fails, and some rows are UNKNOWN."
     if gate == INVALID:
-        return (
-            INVALID,
-            "A gate fails, and some rows are UNKNOWN."
-            if risk == NOT_ASSESSED
-            else f"A gate fails, although {_WORDS[risk]}.",
-        )
+        return INVALID, f"A gate fails, although {_WORDS[risk]}."
     verdict, start = (UNKNOWN, "Change advised") if has_actions else (VALID, "No change needed")
     if risk == NOT_ASSESSED:
         verdict, start = UNKNOWN, "Not fully assessed"

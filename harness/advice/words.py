@@ -62,7 +62,7 @@ def group_sections(group: Assessment, times: int, advice: Advice) -> list[Sectio
     topics = [Section(_topics(group.subject))] if group.subject.topics or len(advice.groups) > 1 else []
     changes = [] if advice.interrupted else _changes(group, times, advice.deployment)
     rows = [_cells(name, row, times) for name, row in group.table.items()]
-    return [*topics, _summary(group), *changes, Section(rows=rows, lines=_legend(group.table, rows))]
+    return [*topics, _summary(group), *changes, Section(rows=rows, lines=_legend(group.table))]
 
 
 def _topics(subject: Subject) -> str:
@@ -78,29 +78,29 @@ def _summary(group: Assessment) -> Section:
     table, lines = group.table, []
     verdict = verdict_of(table, table)
     mildest, destroying = group.mildest(), group.mildest(DataLoss.NO_COPY)
-    for label, name in (("mildest", mildest), ("no copy", None if destroying == mildest else destroying)):
-        if name is not None:
-            row = table[name]
-            what = joined(
-                what for what, loss in (("records", row.records), ("offsets", row.offsets)) if loss == row.loss
-            )
-            lines.append(
-                (label, f"{name}: {ROWS[name].failure}. {what.capitalize()} are lost: {LOSS_WORDS[row.loss]}.")
-            )
-    copies = group.fewest_copies
-    if copies is not None:
-        lines.append(
-            (
-                "copies",
-                {
-                    0: "With acks=0 a record counts as sent before any broker has it.",
-                    1: "A record can be acknowledged while only 1 broker has it.",
-                }.get(copies, f"Every acknowledged record was on at least {copies} brokers."),
-            )
-        )
-    losing = sum(bool(row.loss) for row in table.values())
+    if mildest is not None:
+        lines.append(("mildest", _loss_words(mildest, table[mildest])))
+    if destroying is not None and destroying != mildest:
+        lines.append(("no copy", _loss_words(destroying, table[destroying])))
+    if group.fewest_copies is not None:
+        lines.append(("copies", _copies_words(group.fewest_copies)))
+    losing = len([row for row in table.values() if row.loss])
     answer = {INVALID: f"YES, in {losing} of {len(table)} rows", UNKNOWN: _UNKNOWN, VALID: "NOT IN THESE RUNS"}
     return Section("Can acknowledged records or committed offsets be lost?", answer[verdict], verdict, lines=lines)
+
+
+def _loss_words(name: str, row: RowResult) -> str:
+    losses = {"records": row.records, "offsets": row.offsets}
+    worst = joined(what for what, loss in losses.items() if loss == row.loss)
+    return f"{name}: {ROWS[name].failure}. {worst.capitalize()} are lost: {LOSS_WORDS[row.loss]}."
+
+
+def _copies_words(fewest: int) -> str:
+    if fewest == 0:
+        return "With acks=0 a record counts as sent before any broker has it."
+    if fewest == 1:
+        return "A record can be acknowledged while only 1 broker has it."
+    return f"Every acknowledged record was on at least {fewest} brokers."
 
 
 def _changes(group: Assessment, times: int, deployment: Deployment) -> list[Section]:
@@ -119,11 +119,9 @@ def _changes(group: Assessment, times: int, deployment: Deployment) -> list[Sect
     left = [name for name, row in group.table.items() if row.loss and name not in saved and name != RANDOM]
     if left and not group.subject.repaired:
         lines.append(("unfixed", f"No change that was tried prevents the loss in {some(left)}."))
-    return (
-        [Section("Changes that help, cheapest first, each simulated on top of those above", lines=lines)]
-        if (lines)
-        else []
-    )
+    if not lines:
+        return []
+    return [Section("Changes that help, cheapest first, each simulated on top of those above", lines=lines)]
 
 
 def change_words(change: Change, subject: Subject) -> str:
@@ -170,27 +168,26 @@ def when(names: Sequence[str]) -> str:
 
 def gains(improvement: Improvement) -> list[tuple[str, Sequence[str]]]:
     """Return each gain of an improvement with its rows, the greatest gain first."""
-    milder = [
-        (words, [name for name, its in improvement.softens.items() if its == how])
-        for how, words in (
-            (RECORDS_KEPT, "records are kept"),
-            (OFFSETS_KEPT, "offsets are kept"),
-            (COPY_LEFT, "a copy is left"),
-        )
-    ]
-    every = (("no loss", improvement.saves), *milder, ("no duplicates", improvement.deduplicates))
-    return [(what, names) for what, names in every if names]
+
+    def softened(how: str) -> list[str]:
+        return [name for name, its in improvement.softens.items() if its == how]
+
+    rows: dict[str, Sequence[str]] = {
+        "no loss": improvement.saves,
+        "records are kept": softened(RECORDS_KEPT),
+        "offsets are kept": softened(OFFSETS_KEPT),
+        "a copy is left": softened(COPY_LEFT),
+        "no duplicates": improvement.deduplicates,
+    }
+    return [(gain, names) for gain, names in rows.items() if names]
 
 
 def _costs(improvement: Improvement, times: int) -> str:
-    costs = [
-        f"{what} stop while nodes are down in {some(names)}"
-        for what, names in (
-            ("writes", improvement.stops_writes),
-            ("groups", [name for name in improvement.stops_groups if name not in improvement.stops_writes]),
-        )
-        if names
-    ]
+    costs = []
+    if improvement.stops_writes:
+        costs.append(f"writes stop while nodes are down in {some(improvement.stops_writes)}")
+    if only_groups := [name for name in improvement.stops_groups if name not in improvement.stops_writes]:
+        costs.append(f"groups stop while nodes are down in {some(only_groups)}")
     costs += [
         f"writes stop for {downtime_words(time_us, times)} in {name}" for name, time_us in improvement.slows.items()
     ]
@@ -210,30 +207,31 @@ def downtime_words(time_us: int | None, times: int) -> str:
 def _cells(name: str, row: RowResult, times: int) -> tuple[str, ...]:
     """Return a row's cells. If the evidence has a gap, only the losses and outages that were seen are known."""
     is_known = not row.evidence.reasons
-    data = [
-        "-" if loss is None and is_known else _LOSS_CELLS[loss or DataLoss.KEPT] if loss or is_known else _UNKNOWN
-        for loss in (row.records, row.offsets)
-    ]
-    downtimes = [
-        downtime_words(time_us, times)
-        if is_known or (time_us or 0) >= UNTIL_REPAIRED_US or name == RANDOM
-        else _UNKNOWN
-        for time_us in (row.writes_us, row.groups_us)
-    ]
-    return name, *data, "yes" if row.duplicates else "no" if is_known else "?", *downtimes
+
+    def data(loss: DataLoss | None) -> str:
+        if not loss and not is_known:
+            return _UNKNOWN
+        return "-" if loss is None else _LOSS_CELLS[loss]
+
+    def downtime(time_us: int | None) -> str:
+        is_lasting = (time_us or 0) >= UNTIL_REPAIRED_US
+        return downtime_words(time_us, times) if is_known or is_lasting or name == RANDOM else _UNKNOWN
+
+    without_duplicates = "no" if is_known else "?"
+    duplicates = "yes" if row.duplicates else without_duplicates
+    return name, data(row.records), data(row.offsets), duplicates, downtime(row.writes_us), downtime(row.groups_us)
 
 
-def _legend(table: Table, rows: Sequence[Sequence[str]]) -> list[tuple[str, str]]:
-    cells = {cell for row in rows for cell in row[1:]}
-    lines = [(_LOSS_CELLS[loss], words) for loss, words in reversed(LOSS_WORDS.items()) if _LOSS_CELLS[loss] in cells]
-    lines += [
-        (label, words)
-        for cell, label, words in (
-            ("yes", "dups", "a producer's retry writes a record twice"),
-            (_WHILE_DOWN, "while", "unavailable until the nodes are back, however long that takes"),
-        )
-        if cell in cells
-    ]
+def _legend(table: Table) -> list[tuple[str, str]]:
+    """Explain the cells that occur in the table."""
+    rows = table.values()
+    losses = {loss for row in rows for loss in (row.records, row.offsets)}
+    lines = [(_LOSS_CELLS[loss], words) for loss, words in reversed(LOSS_WORDS.items()) if loss in losses]
+    if any(row.duplicates for row in rows):
+        lines.append(("dups", "a producer's retry writes a record twice"))
+    downtimes_us = [time_us or 0 for row in rows for time_us in (row.writes_us, row.groups_us)]
+    if any(UNTIL_REPAIRED_US <= time_us < PERMANENT_US for time_us in downtimes_us):
+        lines.append(("while", "unavailable until the nodes are back, however long that takes"))
     if "controller" in table and (table["controller"].controller_us or 0) >= UNTIL_REPAIRED_US:
         lines.append(
             (

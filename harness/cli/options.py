@@ -296,7 +296,7 @@ def typed_parameters(names: Collection[str]) -> list[click.Parameter]:
 
 def refuse(names: Collection[str], why: str) -> None:
     """Raise InputError if the user has given one of the named options."""
-    for option in typed_parameters(names):
+    if option := next(iter(typed_parameters(names)), None):
         raise InputError(f"{option.opts[0]}: {why}")
 
 

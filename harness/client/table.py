@@ -25,7 +25,10 @@ _MOST_NAMED = 1
 
 
 def outcomes_of(run: RunResult) -> dict[str, Any]:
-    """Return what a run adds to the table, as JSON data. compared: rule -> the reports that could have broken it."""
+    """Return what a run adds to the table, as JSON data.
+
+    compared: by rule, the number of reports that could have broken it.
+    """
     facts, own = ClientFacts.of(run.header), next(one for one in run.results if one.checker == ClientLibrary.name)
     return {
         "library": {"name": facts.library, "version": facts.version, "unsupported": list(facts.unsupported)},

@@ -47,7 +47,8 @@ def read_services(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) 
     """
     default = files[0][0].parent / ".env"
     values: dict[str, str] = {}
-    for item in [*(_dotenv(default) if default.is_file() else ()), *given]:
+    defaults = _dotenv(default) if default.is_file() else []
+    for item in [*defaults, *given]:
         values[item.name] = interpolated(item.value, values)
     merged: dict[Text, Any] = {}
     for path, document in files:

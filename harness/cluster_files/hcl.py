@@ -140,11 +140,36 @@ def as_text(value: Any) -> str:
     return value
 
 
+def _is_true(value: Any) -> bool:
+    return as_text(value) == "true"
+
+
 def _coalesce(*values: Any) -> Any:
     for value in values:
         if value not in (None, ""):
             return value
     raise _NoSuchElement("a value for coalesce")
+
+
+#: Terraform's functions that need not evaluate the elements of their arguments.
+_PLAIN_FUNCTIONS: dict[str, Callable[..., Any]] = {
+    "length": len,
+    "tostring": as_text,
+    "tonumber": float,
+    "tolist": list,
+    "trimspace": str.strip,
+    "chomp": str.rstrip,
+    "min": lambda *numbers: min(map(float, numbers)),
+    "max": lambda *numbers: max(map(float, numbers)),
+    "floor": lambda number: math.floor(float(number)),
+    "ceil": lambda number: math.ceil(float(number)),
+    "coalesce": _coalesce,
+    "keys": lambda mapping: sorted(mapping.keys()),
+    "range": lambda end: list(range(min(int(end), _MOST_ITEMS + 1))),
+    "slice": lambda items, start, end: items[int(start) : int(end)],
+    "concat": lambda *lists: [item for items in lists for item in items],
+    "format": lambda form, *values: re.sub("%[dv]", "%s", form) % tuple(map(as_text, values)),
+}
 
 
 class Evaluator:
@@ -153,6 +178,9 @@ class Evaluator:
     roots: the names that they can begin with, such as `var`.
 
     Lists and maps hold Expressions until an element is needed, so a list of unknown ids still has a length.
+
+    Each rule of python-hcl2's grammar has a method `_of_RULE`, which gets the expression and then its parts. It may
+    return another expression, which is evaluated in turn.
     """
 
     def __init__(self, roots: Mapping[str, Any], folder: Path) -> None:
@@ -176,6 +204,7 @@ class Evaluator:
         return found
 
     def _whole(self, given: Any) -> Any:
+        """Like `value`, but evaluate the elements of lists and maps too."""
         value = self.value(given)
         if isinstance(value, dict):
             return {key: self._whole(one) for key, one in value.items()}
@@ -248,6 +277,7 @@ class Evaluator:
         try:
             container = self.value(base)
         except NotKnown as error:
+            # If `var.a` is unknown, name all of `var.a.b`.
             raise type(error)(name if name.startswith(str(error)) else str(error)) from None
         return self._member(container, attribute.word().lstrip("."), name)
 
@@ -263,26 +293,32 @@ class Evaluator:
     _of_attr_splat_expr_term = _of_full_splat_expr_term
 
     def _of_conditional(self, _: Expression, condition: Expression, then: Expression, otherwise: Expression) -> Any:
-        return then if as_text(self.value(condition)) == "true" else otherwise
+        return then if _is_true(self.value(condition)) else otherwise
 
     def _of_unary_op(self, own: Expression, operand: Expression) -> Any:
         value = self.value(operand)
-        return as_text(value) != "true" if own.tree.children[0] == "!" else -float(value)
+        return not _is_true(value) if own.tree.children[0] == "!" else -float(value)
 
     def _of_binary_op(self, _: Expression, first: Expression, term: Expression) -> Any:
         sign, second = term.parts()
         left, right, word = self.value(first), self.value(second), sign.word().strip()
-        if word in ("&&", "||"):
-            return (all if word == "&&" else any)(as_text(one) == "true" for one in (left, right))
-        if word in ("==", "!="):
-            return (self._whole(left) == self._whole(right)) == (word == "==")
+        if word == "&&":
+            return _is_true(left) and _is_true(right)
+        if word == "||":
+            return _is_true(left) or _is_true(right)
+        if word == "==":
+            return self._whole(left) == self._whole(right)
+        if word == "!=":
+            return self._whole(left) != self._whole(right)
         return _OPERATORS[word](float(left), float(right))
 
     def _of_for_tuple_expr(self, _: Expression, intro: Expression, body: Expression, *condition: Expression) -> Any:
+        """Evaluate `[for key, element in collection : body if condition]`."""
         *variables, collection = intro.parts()
         found = []
-        for pair in self.pairs(collection):
-            names = dict(zip((one.word() for one in variables), pair[-len(variables) :], strict=True))
+        for key, element in self.pairs(collection):
+            values = (element,) if len(variables) == 1 else (key, element)
+            names = {variable.word(): value for variable, value in zip(variables, values, strict=True)}
             if all(self.value(one.parts()[0].given(names)) is True for one in condition):
                 found.append(body.given(names))
         return found
@@ -294,8 +330,10 @@ class Evaluator:
             raise NotKnown("a list or a map")
         if isinstance(value, dict):
             yield from sorted(value.items())
+        elif isinstance(value, _Set):
+            yield from ((element, element) for element in value)
         else:
-            yield from zip(value, value, strict=True) if isinstance(value, _Set) else enumerate(value)
+            yield from enumerate(value)
 
     def _of_function_call(self, own: Expression, name: Expression, *rest: Expression) -> Any:
         given = rest[-1].parts() if rest else []
@@ -303,28 +341,13 @@ class Evaluator:
             return self._try(given)
         arguments = [self.value(one) for one in given]
         functions: dict[str, Callable[..., Any]] = {
-            "length": len,
-            "tostring": as_text,
-            "tonumber": float,
-            "tolist": list,
+            **_PLAIN_FUNCTIONS,
             "toset": self._set,
             "tomap": self._merge,
-            "trimspace": str.strip,
-            "chomp": str.rstrip,
-            "min": lambda *numbers: min(map(float, numbers)),
-            "max": lambda *numbers: max(map(float, numbers)),
-            "floor": lambda number: math.floor(float(number)),
-            "ceil": lambda number: math.ceil(float(number)),
-            "coalesce": _coalesce,
-            "keys": lambda mapping: sorted(mapping.keys()),
             "values": lambda mapping: [one for _, one in self.pairs(mapping)],
-            "range": lambda end: list(range(min(int(end), _MOST_ITEMS + 1))),
-            "slice": lambda items, start, end: items[int(start) : int(end)],
-            "concat": lambda *lists: [item for items in lists for item in items],
             "merge": self._merge,
             "lookup": self._lookup,
             "join": lambda separator, items: separator.join(as_text(self.value(item)) for item in items),
-            "format": lambda form, *values: re.sub("%[dv]", "%s", form) % tuple(map(as_text, values)),
             "jsonencode": lambda value: json.dumps(self._whole(value)),
             "file": self._file,
             "templatefile": lambda path, names: self._rendered(self._file(path), own.given(names)),

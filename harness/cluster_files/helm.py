@@ -353,7 +353,8 @@ def _properties(value: Any) -> list[Property]:
         return [
             item
             for document in yaml_documents(text, value.source)
-            for item in yaml_properties(document if isinstance(document, dict) else {})
+            if isinstance(document, dict)
+            for item in yaml_properties(document)
         ]
     return parse_properties(text, value.source)
 

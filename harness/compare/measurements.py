@@ -79,7 +79,10 @@ def failover(benchmark: Benchmark) -> Figures:
 
 
 def topic_create(benchmark: Benchmark) -> Figures:
-    """Create and delete topics of ten partitions. create, delete: the mean time from request to response."""
+    """Create and delete topics of ten partitions.
+
+    create, delete: the mean time from request to response.
+    """
     asked = benchmark.bystander()
     total_us = {"create": 0, "delete": 0}
     for number in range(_TOPICS):
@@ -110,7 +113,8 @@ def broker_crash(benchmark: Benchmark) -> Figures:
 def controlled_shutdown(benchmark: Benchmark) -> Figures:
     """Shut down a broker that is not a controller.
 
-    moved: the last partition that it led has a new leader. ended: its process has stopped.
+    moved: the last partition that it led has a new leader.
+    ended: its process has stopped.
     """
     leaver = benchmark.bystander()
     ended = _First(benchmark, ev.NodeStopped, lambda event: event.node == leaver)

@@ -32,6 +32,8 @@ _MESSAGES, _DIFFERENCES = 12, 30
 _COMMITTED_FIELDS = ("leader", "leader_epoch", "isr", "replicas")
 #: Fields that are derived from others or are not useful to a reader.
 _LEFT_OUT = ("maximal_isr", "topic_id", "cache")
+#: The fields of a broker in which each entry gets a line of its own.
+_HOSTED = ("partitions", "groups", "transactions")
 
 
 class Answers:
@@ -113,9 +115,11 @@ class Answers:
         for label, found in (("original", outcome.was), ("changed", outcome.now)):
             rules = ", ".join(dict.fromkeys(rule for rule, _, _ in found))
             self._printer.line(f"  {label:<9} " + (f"INVALID  {rules}" if found else if_clean[label]), hang=12)
-        new = [one for one in outcome.now if one[0] not in {rule for rule, _, _ in outcome.was}]
-        if new:
-            self._printer.line(f"  new       {new[0][0]} at {seconds(new[0][1])}: {new[0][2]}", hang=12)
+        old_rules = {rule for rule, _, _ in outcome.was}
+        for rule, violated_us, message in outcome.now:
+            if rule not in old_rules:
+                self._printer.line(f"  new       {rule} at {seconds(violated_us)}: {message}", hang=12)
+                break
         if outcome.first == (None, None):
             self._printer.line("  nothing else differs")
             return
@@ -125,19 +129,25 @@ class Answers:
 
     def _describe_pair(self, was: Event | None, now: Event | None) -> tuple[str, str]:
         """Describe two different events. If their sentences are equal, add the fields that differ."""
-        described = [
-            "the run had ended" if one is None else f"{seconds(one.time_us):>9}  {event_sentence(one, self._past)}"
-            for one in (was, now)
-        ]
-        if was is not None and now is not None and described[0] == described[1]:
-            facts = [{**fields_of(one), **(one.epochs or {})} for one in (was, now)]
-            names = dict.fromkeys([*facts[0], *facts[1]])
-            differ = [name for name in names if facts[0].get(name) != facts[1].get(name)]
-            described = [
-                f"{sentence}; " + ", ".join(f"{name.replace('_', ' ')} {brief(fact.get(name))}" for name in differ)
-                for sentence, fact in zip(described, facts, strict=True)
-            ]
-        return described[0], described[1]
+        first, second = self._describe(was), self._describe(now)
+        if was is None or now is None or first != second:
+            return first, second
+        old, new = _all_fields(was), _all_fields(now)
+        differing = [name for name in old | new if old.get(name) != new.get(name)]
+
+        def listed(fields: dict[str, Any]) -> str:
+            return ", ".join(f"{name.replace('_', ' ')} {brief(fields.get(name))}" for name in differing)
+
+        return f"{first}; {listed(old)}", f"{second}; {listed(new)}"
+
+    def _describe(self, event: Event | None) -> str:
+        if event is None:
+            return "the run had ended"
+        return f"{seconds(event.time_us):>9}  {event_sentence(event, self._past)}"
+
+
+def _all_fields(event: Event) -> dict[str, Any]:
+    return {**fields_of(event), **(event.epochs or {})}
 
 
 def _differences(before: ClusterState, after: ClusterState, names: NodeNames) -> Iterator[tuple[str, str]]:
@@ -162,28 +172,31 @@ def _differences(before: ClusterState, after: ClusterState, names: NodeNames) ->
 
 def _node_differences(name: str, was: dict[str, Any], now: dict[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield one line for the process, each of its components, and each partition, group and transaction."""
-    parts = {part: fact for part, fact in {**was, **now}.items() if isinstance(fact, dict)}
-    first, second = ({part: fact for part, fact in one.items() if part not in parts} for one in (was, now))
-    pairs = [(name, first, second)]
-    for part in parts:
-        one, other = dict(was.get(part) or {}), dict(now.get(part) or {})
-        for kind in ("partitions", "groups", "transactions"):
-            hosted, hosts = one.pop(kind, {}), other.pop(kind, {})
-            pairs += [
-                (f"{name}, {thing}", hosted.get(thing, {}), hosts.get(thing, {})) for thing in sorted({*hosted, *hosts})
-            ]
-        pairs.append((f"{name}, {'quorum' if part == 'raft' else part}", one, other))
-    for subject, first, second in pairs:
-        if first != second and not (first and second):
-            yield subject, "added" if second else "removed"
-            continue
-        changes = [
-            f"{fact.replace('_', ' ')} {plain(first.get(fact))} -> {plain(second.get(fact))}"
-            for fact in dict.fromkeys([*first, *second])
-            if first.get(fact) != second.get(fact) and fact not in _LEFT_OUT
-        ]
-        if changes:
-            yield subject, ", ".join(changes)
+    components = [field for field, value in (was | now).items() if isinstance(value, dict)]
+    yield from _change(name, _without(was, components), _without(now, components))
+    for component in components:
+        old, new = was.get(component) or {}, now.get(component) or {}
+        for kind in _HOSTED:
+            old_hosted, new_hosted = old.get(kind, {}), new.get(kind, {})
+            for key in sorted(old_hosted | new_hosted):
+                yield from _change(f"{name}, {key}", old_hosted.get(key, {}), new_hosted.get(key, {}))
+        label = "quorum" if component == "raft" else component
+        yield from _change(f"{name}, {label}", _without(old, _HOSTED), _without(new, _HOSTED))
+
+
+def _without(fields: dict[str, Any], names: Sequence[str]) -> dict[str, Any]:
+    return {name: value for name, value in fields.items() if name not in names}
+
+
+def _change(subject: str, old: dict[str, Any], new: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield one line about the subject, unless its fields are the same."""
+    if old and not new:
+        yield subject, "removed"
+    elif new and not old:
+        yield subject, "added"
+    elif changed := [name for name in old | new if old.get(name) != new.get(name) and name not in _LEFT_OUT]:
+        words = (f"{name.replace('_', ' ')} {plain(old.get(name))} -> {plain(new.get(name))}" for name in changed)
+        yield subject, ", ".join(words)
 
 
 def _node(node: int | None, names: NodeNames) -> str:

@@ -1,4 +1,8 @@
-"""A debugger session: the current position in a stored run, and the commands."""
+"""A debugger session: the current position in a stored run, and the commands.
+
+A *position* is a time, with the number of events up to it; it may be `at` one event or one message. The commands move
+it, or ask about it. The cluster's state there comes from a replay, and is kept until the time changes.
+"""
 
 import shlex
 from collections.abc import Callable, Iterable, Sequence
@@ -149,7 +153,7 @@ class Session:
         ids = dict.fromkeys(one.transactional_id for one in coordinated(self._now()))
         things = [*self._nodes(), *self._now().partitions, *ids, *group_ids(self._now())]
         if name in ("next", "back"):
-            return [*(KINDS if len(words) == 1 else ()), *([MESSAGE] if len(words) == 1 else []), *things]
+            return [*KINDS, MESSAGE, *things] if len(words) == 1 else things
         if name in TOOLS:
             return [word for words_of_kind in TOOLS[name] for word in words_of_kind]
         return {
@@ -265,9 +269,11 @@ class Session:
     def _diff(self, words: Sequence[str]) -> None:
         if not words:
             raise InputError("diff: give a time, such as diff 12.5s, diff 12.5s 13s, diff 12.5s violation orders-0")
-        times = 2 if words[1:] and (words[1] in _MOMENTS or words[1][:1] in "#0123456789") else 1
-        before, *after = (self.run.at(self._moment(word).time_us) for word in words[:times])
-        self._answers.diff(before, after[0] if after else self._now(), words[times:])
+        first, *rest = words
+        before = self.run.at(self._moment(first).time_us)
+        has_second_time = bool(rest) and (rest[0] in _MOMENTS or rest[0][:1] in "#0123456789")
+        after = self.run.at(self._moment(rest.pop(0)).time_us) if has_second_time else self._now()
+        self._answers.diff(before, after, rest)
 
     def _run_tool(self, tool: str, words: Sequence[str]) -> None:
         for line in run_tool(self._now(), tool, words):
@@ -277,11 +283,11 @@ class Session:
         text, time_us = " ".join(words), self.position.time_us
         name, equals, value = text.partition("=")
         faults = self.run.spec.faults or []
-        number = int(words[1]) if len(words) == 2 and words[0] == "without" and words[1].isdecimal() else len(faults)
+        names_fault = len(words) == 2 and words[0] == "without" and words[1].isdecimal()
         with self._watching() as watch:
             if equals:
                 outcome = with_setting(self.run, time_us, name.strip(), value.strip(), watch)
-            elif number < len(faults):
+            elif names_fault and (number := int(words[1])) < len(faults):
                 outcome = without_fault(self.run, time_us, number, watch)
                 text = f"without fault {number} ({faults[number]['kind']})"
             else:

@@ -37,7 +37,8 @@ class FieldReader:
 
     def finish(self) -> None:
         """Raise InputError if the object has a field that was not taken."""
-        for name in self._rest:
+        if self._rest:
+            name = next(iter(self._rest))
             raise InputError(
                 f"{self._where}: {self._what} has an unknown field {name!r}; {did_you_mean(name, self._known)}"
             )

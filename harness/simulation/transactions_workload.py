@@ -90,10 +90,13 @@ def with_transactions(
     generator = _Generator(rng, clients, replication_factor, config, times, isolation_level)
     kept = [operation for operation in plain if not _is_thinned(operation) or rng.chance(_KEPT, 100)]
     begin_us, end_us = times.faults_us * 6 // 10, services_us(times)
-    added, at_us = generator.beginning(begin_us), begin_us
-    while (
-        at_us := at_us + rng.between(1, 2 * (_GAP_US // density if at_us < times.heal_us else _RECOVERY_GAP_US))
-    ) < end_us:
+    added = generator.beginning(begin_us)
+    at_us = begin_us
+    while True:
+        mean_gap_us = _GAP_US // density if at_us < times.heal_us else _RECOVERY_GAP_US
+        at_us += rng.between(1, 2 * mean_gap_us)
+        if at_us >= end_us:
+            break
         added += generator.episode(at_us)
     last_us = max(operation["at_us"] for operation in plain if operation["at_us"] < times.final_us)
     operations = [*map(generator.with_isolation_level, kept), *added, *generator.service_tests(last_us)]
@@ -130,6 +133,13 @@ def committed_reads(topics: tuple[str, ...], groups: list[str], clients: int, at
 
 
 class _Generator:
+    """Generates the episodes of one seed. An episode that would not end before the heal gives way to a shorter one.
+
+    A transaction is a list of steps: ["send", topic, partition], ["poll"], ["flush"], ["pause", time_us], ["offsets"]
+    to send the consumer's offsets, and ["lose-group", how]. `_txn` makes that of a producer, and `_work` that of a
+    worker. The order of the random choices is part of what a seed means.
+    """
+
     def __init__(
         self,
         rng: Stream,
@@ -229,7 +239,7 @@ class _Generator:
             timeout_us = max(1000, self._config.producer.transaction_timeout_us // rng.choice((1, 2, 6, 12)))
             self._ids[key] = client % self._clients, timeout_us
         end = end or ("abort" if rng.chance(1, self._aborts_one_in) else "commit")
-        timeout_us = self._ids[key][1]
+        _, timeout_us = self._ids[key]
         return operation_at(at_us, client % self._clients, "txn", key=key, steps=steps, end=end, timeout_us=timeout_us)
 
     def _txn(
@@ -261,8 +271,11 @@ class _Generator:
         step = ["send", topic or rng.weighted(tuple(zip(TOPICS, (6, 2, 1), strict=True))), rng.below(PARTITIONS)]
         return [*step, 2] if rng.chance(1, 6) else step
 
+    def _pause_us(self) -> int:
+        return self._rng.between(1, self._rng.choice(_SHORT_PAUSES_US))
+
     def _pause(self) -> list[Any]:
-        return ["pause", self._rng.between(1, self._rng.choice(_SHORT_PAUSES_US))]
+        return ["pause", self._pause_us()]
 
     def _steps(self) -> list[list[Any]]:
         rng, steps = self._rng, list[list[Any]]()
@@ -293,15 +306,12 @@ class _Generator:
         """Transactions of one producer on the same partition, without a break, so that their requests overlap."""
         rng, send = self._rng, self._send()
         producer = rng.choice(self._producers)
-        return [
-            self._txn(
-                at_us,
-                [send, *rng.choice(([], [["flush"]], [self._pause()], [["flush"], self._send()]))],
-                rng.choice(("commit", "abort")),
-                producer,
-            )
-            for _ in range(rng.between(2, 3))
-        ]
+        burst = []
+        for _ in range(rng.between(2, 3)):
+            after_send = rng.choice(([], [["flush"]], [self._pause()], [["flush"], self._send()]))
+            end = rng.choice(("commit", "abort"))
+            burst.append(self._txn(at_us, [send, *after_send], end, producer))
+        return burst
 
     def _slow(self, at_us: int) -> Operations:
         rng, send = self._rng, self._send()
@@ -311,7 +321,8 @@ class _Generator:
         if at_us + 2 * pause_us >= self._times.heal_us:
             return self._burst(at_us)
         read = operation_at(at_us + rng.between(1, 2 * pause_us), self._other(producer), "list-offsets")
-        read |= {"topic": send[1], "partition": send[2], "isolation_level": self._isolation_level or READ_COMMITTED}
+        _, topic, partition, *_ = send
+        read |= {"topic": topic, "partition": partition, "isolation_level": self._isolation_level or READ_COMMITTED}
         return [
             read,
             *({**each, "steps": [send, ["pause", pause_us], *rng.choice(([], [self._send()]))]} for each in slow),
@@ -322,16 +333,18 @@ class _Generator:
         if rng.chance(2, 3):
             work = self._work(at_us)
             return [*(self._inputs(at_us, work["client"]) if rng.chance(1, 3) else ()), work]
-        pause = self._pause()
-        work = self._work(at_us, [["offsets"], pause])
-        read = self._offset_read(at_us, work["client"], pause[1] + self._config.client.fetch_max_wait_us * 2)
+        pause_us = self._pause_us()
+        work = self._work(at_us, [["offsets"], ["pause", pause_us]])
+        read = self._offset_read(at_us, work["client"], pause_us + self._config.client.fetch_max_wait_us * 2)
         return [*self._inputs(at_us, work["client"]), work, read]
 
     def _empty(self, at_us: int) -> Operations:
         return [self._txn(at_us, [])]
 
     def _too_large(self, at_us: int) -> Operations:
-        steps = [self._send(), ["send-too-large", *self._send()[1:3]]]
+        usual = self._send()
+        _, topic, partition, *_ = self._send()
+        steps = [usual, ["send-too-large", topic, partition]]
         return [self._txn(at_us, self._rng.shuffled(steps), "commit")]
 
     def _timeout(self, at_us: int) -> Operations:
@@ -366,7 +379,8 @@ class _Generator:
         return {**operation, "key": key}
 
     def _rival(self, at_us: int) -> Operations:
-        rng, pause = self._rng, self._pause()
+        rng, pause_us = self._rng, self._pause_us()
+        pause: list[Any] = ["pause", pause_us]
         if rng.chance(2, 3):
             own = self._txn(at_us, [self._send(), ["flush"], pause, *rng.choice(([], [self._send()]))], "commit")
             rival = {**own, "steps": [self._send()]}
@@ -375,10 +389,11 @@ class _Generator:
             rival = {**own, "steps": []}
         client = (own["client"] + 1 + rng.below(max(1, self._clients - 1))) % self._clients
         if "output" in rival:
-            client = rng.choice([worker for worker in self._workers if f"-{worker}" != own["key"][-2:]]) % self._clients
-        begin = {"at_us": at_us + rng.between(1, pause[1] + 10_000), "client": client}
+            others = [worker for worker in self._workers if own["key"] != f"{self._prefix}-worker-{worker}"]
+            client = rng.choice(others) % self._clients
+        begin = {"at_us": at_us + rng.between(1, pause_us + 10_000), "client": client}
         init = {**begin, "f": "init-transactions", "key": own["key"], "timeout_us": own["timeout_us"]}
-        return [own, init, *([{**rival, **begin}] if rng.chance(2, 3) else [])]
+        return [own, init, rival | begin] if rng.chance(2, 3) else [own, init]
 
     def _zombie(self, at_us: int) -> Operations:
         rng, client = self._rng, self._config.client
@@ -399,14 +414,15 @@ class _Generator:
         return [*self._inputs(at_us, zombie["client"]), zombie, successor]
 
     def _mixed(self, at_us: int) -> Operations:
-        rng, pause = self._rng, self._pause()
+        rng, pause_us = self._rng, self._pause_us()
         place = [INPUT, rng.below(PARTITIONS)]
-        own = {**self._txn(at_us, [["offsets", *place, next(self._offsets)], pause]), "group": MANUAL}
+        own = {**self._txn(at_us, [["offsets", *place, next(self._offsets)], ["pause", pause_us]]), "group": MANUAL}
         other = {"client": self._other(own["client"]), "group": MANUAL}
         if rng.chance(1, 4):  # an earlier offset reaches its retention
-            pause[1] = min(own["timeout_us"] // 2, self._config.producer.request_timeout_us // 3)
+            pause_us = min(own["timeout_us"] // 2, self._config.producer.request_timeout_us // 3)
+            own["steps"][-1] = ["pause", pause_us]
             commit = operation_at(at_us, own["client"], "commit-offsets", group=MANUAL)
-            return [commit | {"offsets": [[*place, next(self._offsets)]], "retention_us": pause[1] // 4 + 1}, own]
+            return [commit | {"offsets": [[*place, next(self._offsets)]], "retention_us": pause_us // 4 + 1}, own]
         write: dict[str, Any] = rng.weighted(
             (
                 ({"f": "commit-offsets", "offsets": [[*place, next(self._offsets)]]}, 4),
@@ -417,16 +433,17 @@ class _Generator:
         read = {"f": "fetch-offsets", "partitions": [place], "require_stable": rng.chance(3, 4)}
         return [
             own,
-            {**other, **write, "at_us": at_us + rng.between(1, pause[1] + 5_000)},
-            {**other, **read, "at_us": at_us + pause[1] + rng.between(5_000, 100_000)},
+            {**other, **write, "at_us": at_us + rng.between(1, pause_us + 5_000)},
+            {**other, **read, "at_us": at_us + pause_us + rng.between(5_000, 100_000)},
         ]
 
     def _denied(self, at_us: int) -> Operations:
-        send = self._send(TOPICS[2])
+        topic = TOPICS[2]  # the pipeline does not use it
+        send = self._send(topic)
         if at_us + 500_000 >= self._times.heal_us:
             return self._plain(at_us)
         txn = self._txn(at_us, [send, ["flush"], ["pause", 100_000], send], "commit")
-        acl = {"key": f"topic:{send[1]}", "principal": f"User:client{txn['client']}", "operation": "WRITE"}
+        acl = {"key": f"topic:{topic}", "principal": f"User:client{txn['client']}", "operation": "WRITE"}
         denial = operation_at(at_us + 40_000, self._other(txn["client"]), "create-acl", **acl, permission="DENY")
         allowed = {**denial, "f": "delete-acl", "at_us": at_us + 200_000, "retry": True}
         return [txn, denial, allowed, {**txn, "steps": [["pause", 150_000], send]}]

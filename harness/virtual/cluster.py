@@ -47,9 +47,10 @@ class VirtualCluster(DeployedCluster):
         salt: str = KNOWN_SALT,
         **arguments: Any,
     ) -> None:
-        for command in filter(None, (service.after_ready for service in deployment.services)):
+        if command := next((service.after_ready for service in deployment.services if service.after_ready), None):
             raise InputError(f"{command.option} cannot reach a service in virtual time; use setup, or real time")
-        for dependency in deployment.dependencies:
+        if deployment.dependencies:
+            dependency = deployment.dependencies[0]
             raise InputError(f"dependency.{dependency.name} cannot be reached in virtual time; use real time")
         if deployment.endpoints:
             raise InputError("a feed with url cannot reach a service in virtual time; use real time")

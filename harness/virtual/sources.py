@@ -45,7 +45,9 @@ def _of_command(words: Sequence[str], directory: Path) -> Sources:
     script = next((directory / one for one in words if one.endswith(".py") and os.path.isfile(directory / one)), None)
     root = directory if script is None else script.parent
     digest, imported = hashlib.sha256(), set[str]()
-    for path in dict.fromkeys([*([script] if script else []), *islice(_python_files(root), _MOST_FILES)]):
+    paths = [script] if script else []
+    paths += islice(_python_files(root), _MOST_FILES)
+    for path in dict.fromkeys(paths):
         try:
             text = path.read_bytes()
         except OSError:

@@ -35,7 +35,9 @@ class StoredCommand(NamedTuple):
 
     arguments: those of `fencepost`.
     directory: where it was started.
-    sources: the digest of the application's.
+    sources: the digest of the application's source files.
+    run: its seed and its faults.
+    prepared: the topics and records that the setup had made.
     """
 
     arguments: list[str]
@@ -53,15 +55,26 @@ def may_store(arguments: list[str]) -> bool:
 def write_command(command: StoredCommand, path: Path) -> None:
     """Write the file. Raises OSError."""
     run, prepared = command.run, command.prepared
-    content = {
+    content: dict[str, Any] = {
         "format": _SCRIPTED_FORMAT if run.script else _FORMAT,
-        **{name: getattr(command, name) for name in ("arguments", "directory", "sources")},
-        **{name: getattr(run, name) for name in ("name", "seed", "faults", "instances", "baseline", "only")},
-        **({"script": run.script, "committing": run.committing} if run.script else {}),
-        "topics": prepared
-        and [[one.name, one.partitions, one.replication_factor, one.configs] for one in prepared.topics],
-        "records": prepared and prepared.records,
+        "arguments": command.arguments,
+        "directory": command.directory,
+        "sources": command.sources,
+        "name": run.name,
+        "seed": run.seed,
+        "faults": run.faults,
+        "instances": run.instances,
+        "baseline": run.baseline,
+        "only": run.only,
     }
+    if run.script:
+        content |= {"script": run.script, "committing": run.committing}
+    if prepared is None:
+        content |= {"topics": None, "records": None}
+    else:
+        topics = [[topic.name, topic.partitions, topic.replication_factor, topic.configs] for topic in prepared.topics]
+        content |= {"topics": topics, "records": prepared.records}
+    # Sign what a reader will get, in which bytes are Base64.
     content = json.loads(json.dumps(content, default=lambda data: base64.b64encode(data).decode()))
     path.write_text(json.dumps({"signature": _signature(content, _key(creates=True)), **content}) + "\n")
 
@@ -84,7 +97,9 @@ def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
 
 def _command_of(data: dict[str, Any]) -> StoredCommand:
     """Raises one of several errors if the data is not what `write_command` writes."""
-    texts = [*data["arguments"], data["arguments"][:1] and data["directory"], data["sources"], data["name"]]
+    if not isinstance(data["arguments"], list) or not data["arguments"]:
+        raise TypeError
+    texts = [*data["arguments"], data["directory"], data["sources"], data["name"]]
     if any(type(one) is not str for one in texts) or not re.fullmatch(r"[^/\\]+", data["name"]):
         raise TypeError
     baseline = data["baseline"] and {
@@ -112,7 +127,7 @@ def _bytes(text: str | None) -> bytes | None:
 
 
 def _signature(content: dict[str, Any], key: bytes | None) -> str | None:
-    return (key and hmac.new(key, json.dumps(content).encode(), "sha256").hexdigest()) or None
+    return hmac.new(key, json.dumps(content).encode(), "sha256").hexdigest() if key else None
 
 
 def _key(creates: bool) -> bytes | None:

@@ -152,8 +152,8 @@ def wire_spec(
     given = dict(properties or {})
     read_server_properties(Property(name, value, "properties") for name, value in given.items())
     own = {name: given.pop(name) for name in WIRE_PROPERTIES if name in given}
-    for name in sorted(given.keys() - server_fields().keys()):
-        raise InputError(f"{name}: the simulated cluster does not use this property; remove it")
+    if unused := given.keys() - server_fields().keys():
+        raise InputError(f"{min(unused)}: the simulated cluster does not use this property; remove it")
     factor = min(brokers, int(given.get("default.replication.factor", 3)))
     replication = {"default.replication.factor": str(factor), "min.insync.replicas": str(min(2, factor))}
     defaults = {**LIVE_PROPERTIES, **({} if mode == "kraft" else _LIVE_ON_ZOOKEEPER), **replication}

@@ -28,6 +28,8 @@ def objection(node: ast.AST) -> str | None:
         case ast.For(iter=ast.IfExp() as choice) | ast.comprehension(iter=ast.IfExp() as choice):
             if {"()", "[]"} & {ast.unparse(choice.body), ast.unparse(choice.orelse)}:
                 return "write the loop's condition as an if"
+        case ast.For(body=[ast.Raise() | ast.Return()]):
+            return "write a loop that never repeats as an if"
         case ast.Expr(value=ast.IfExp()):
             return "write a choice between two actions as an if"
         case ast.BinOp(op=ast.Add() | ast.Sub() | ast.Mult()) if is_boolean(node.left) or is_boolean(node.right):
@@ -62,6 +64,7 @@ def test_the_source_is_plain() -> None:
     "source",
     [
         "for x in xs if ready else (): pass",
+        "for name in unknown: raise KeyError(name)",
         "close() if leaves else crash()",
         "lines = [line] * is_new",
         "total += code != 0",

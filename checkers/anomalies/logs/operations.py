@@ -173,7 +173,10 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
     sends: dict[str, list[Record]] = {}
     polls: dict[str, list[Record]] = {}
     has_poll = False
-    for micro_operation in value if isinstance(value, list | tuple) else [] if value is None else [value]:
+    micro_operations = [] if value is None else value
+    if not isinstance(micro_operations, list | tuple):
+        micro_operations = [value]  # it is refused below
+    for micro_operation in micro_operations:
         try:
             if not isinstance(micro_operation, list | tuple):
                 raise ValueError

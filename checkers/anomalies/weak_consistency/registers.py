@@ -41,6 +41,13 @@ class Access(NamedTuple):
     call: Call
 
 
+class _Effect(NamedTuple):
+    """What one call has read and written. A compare-and-set does both."""
+
+    read: Access | None = None
+    written: Access | None = None
+
+
 @dataclass(slots=True)
 class Register:
     """The history of one key.
@@ -100,24 +107,20 @@ def read_gaps(calls: Sequence[Call], initial: Any, may_lag: bool) -> list[str]:
     reads = [call for call in calls if call.f in _READS]
     returned = [call for call in reads if call.type == OK]
     if reads and not returned:
-        return [
-            f"nothing was tested: no {'read' if any(call.type == OK for call in calls) else 'operation'} ever returned"
-        ]
-    acknowledged = [call for call in calls if call.f not in _READS and call.type == OK and call.result is not False]
-    if returned and not acknowledged and not _saw_a_write(returned, initial):
+        what = "read" if any(call.type == OK for call in calls) else "operation"
+        return [f"nothing was tested: no {what} ever returned"]
+    if not returned or any(_saw_a_write(read, initial) for read in returned):
+        return []
+    if not any(call.f not in _READS and call.type == OK and call.result is not False for call in calls):
         return ["nothing was tested: no write succeeded"]
-    if may_lag and returned and acknowledged and not _saw_a_write(returned, initial):
-        return ["nothing was tested: no read saw any write, so the writes may all be lost"]
-    return []
+    return ["nothing was tested: no read saw any write, so the writes may all be lost"] if may_lag else []
 
 
-def _saw_a_write(reads: Iterable[Call], initial: Any) -> bool:
-    return any(
-        call.extra_ok["version"]
-        if call.extra_ok.get("version") is not None
-        else hashable(call.result) not in (None, hashable(initial))
-        for call in reads
-    )
+def _saw_a_write(read: Call, initial: Any) -> bool:
+    version = read.extra_ok.get("version")
+    if version is not None:
+        return bool(version)
+    return hashable(read.result) not in (None, hashable(initial))
 
 
 def _register(key: Any, calls: list[Call], initial: Any, spend: Spend) -> Register:
@@ -130,21 +133,21 @@ def _register(key: Any, calls: list[Call], initial: Any, spend: Spend) -> Regist
     for call, (_, written) in zip(calls, effects, strict=True):
         if written is None:
             continue
-        other = writers.setdefault(written[0], call)
-        if other is not call or (not versioned and written[0] == register.first):
-            register.undecidable = f"{register.words(written[0])} was written more than once"
+        other = writers.setdefault(written.value, call)
+        if other is not call or (not versioned and written.value == register.first):
+            register.undecidable = f"{register.words(written.value)} was written more than once"
             return register
     seen = _seen_values(calls, effects)
     for call, (read, written) in paced(zip(calls, effects, strict=True), spend):
-        if call.type != OK and (written is None or written[0] not in seen):
+        if call.type != OK and (written is None or written.value not in seen):
             continue
         session = register.sessions.setdefault(hashable(call.process), [])
         if read is not None:
-            session.append(Access(call.process, READ, read[0], call))
+            session.append(read)
         if written is not None:
-            session.append(Access(call.process, WRITE, written[0], call))
+            session.append(written)
             if read is not None:
-                register.replaced.append((read[0], written[0], call))
+                register.replaced.append((read.value, written.value, call))
     _name_values(register, writers)
     if versioned:
         register.unversioned = [call for call in calls if call.type == OK and call.extra_ok.get("version") is None]
@@ -156,7 +159,7 @@ def _found_nothing(call: Call) -> bool:
     return call.f in _READS and call.type == OK and call.result is None and call.extra_ok.get("version") is None
 
 
-def _seen_values(calls: list[Call], effects: "list[_Effect]") -> dict[Hashable, None]:
+def _seen_values(calls: list[Call], effects: list[_Effect]) -> dict[Hashable, None]:
     """Return the values that were seen.
 
     An indeterminate compare-and-set whose new value was seen took effect, so its expected value was seen too.
@@ -165,9 +168,9 @@ def _seen_values(calls: list[Call], effects: "list[_Effect]") -> dict[Hashable, 
     expected: dict[Hashable, Hashable] = {}
     for call, (read, written) in zip(calls, effects, strict=True):
         if call.type == OK and read is not None:
-            seen[read[0]] = None
+            seen[read.value] = None
         elif read is not None and written is not None:
-            expected[written[0]] = read[0]
+            expected[written.value] = read.value
     waiting = list(seen)
     while waiting:
         value = waiting.pop()
@@ -193,7 +196,7 @@ def _name_values(register: Register, writers: dict[Hashable, Call]) -> None:
 
 def _wrong_values(register: Register, calls: list[Call], initial: Any) -> Iterator[Access]:
     """Yield the reads whose value matches neither the write of their version nor a write without a version."""
-    loose = {
+    without_version = {
         _new_value(call)
         for call in calls
         if call.f not in _READS and (call.type != OK or call.extra_ok.get("version") is None)
@@ -210,7 +213,7 @@ def _wrong_values(register: Register, calls: list[Call], initial: Any) -> Iterat
         else:
             # A history may begin at any version; without `initial`, its value then is unknown.
             is_first = version == register.first or oldest is None or version < oldest
-            is_written = value in loose or None in loose or (is_first and initial in (value, None))
+            is_written = value in without_version or None in without_version or (is_first and initial in (value, None))
         if not is_written:
             yield access
 
@@ -223,26 +226,32 @@ def _new_value(call: Call) -> Any:
     return hashable(value[1] if is_pair else value)
 
 
-#: (value read, value written) of a call. Each is a 1-tuple, or None if the call did not read or write.
-_Effect = tuple[tuple[Hashable] | None, tuple[Hashable] | None]
-
-
 def _versioned(call: Call) -> _Effect:
     version = call.extra_ok.get("version") if call.type == OK else None
     if version is not None and type(version) is not int:
         raise LineError(f"line {call.line}: version should be a whole number, but is {literal(version):.60}")
-    if call.f in _READS:
-        return (None if version is None else (version,)), None
     # An indeterminate write has no version. It appears only through the reads of the version that it created.
     if version is None:
-        return None, None
-    return ((version - 1,) if call.f == "cas" else None), (version,)
+        return _Effect()
+    if call.f in _READS:
+        return _Effect(read=_read(call, version))
+    if call.f == "cas":
+        return _Effect(_read(call, version - 1), _write(call, version))
+    return _Effect(written=_write(call, version))
 
 
 def _unversioned(call: Call) -> _Effect:
     if call.f in _READS:
-        return (hashable(call.result),), None
+        return _Effect(read=_read(call, hashable(call.result)))
     if call.f == "write":
-        return None, (hashable(done(call)),)
+        return _Effect(written=_write(call, hashable(done(call))))
     expected, new = hashable(pair_of(call, "[expected, new]"))
-    return (expected,), (new,)
+    return _Effect(_read(call, expected), _write(call, new))
+
+
+def _read(call: Call, value: Hashable) -> Access:
+    return Access(call.process, READ, value, call)
+
+
+def _write(call: Call, value: Hashable) -> Access:
+    return Access(call.process, WRITE, value, call)

@@ -60,23 +60,11 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
     outputs: none for such ids.
     """
     allow = f"accept this with --allow duplicates{f':{topic}' if topic else ''}"
-    deliveries = [] if record is None else _deliveries(reader, record)
-    is_reread = len(deliveries) > 1
-    if not outputs and is_reread:
-        evidence = "the record was delivered again, and its effect was repeated"
-        return Party.APPLICATION.blamed(evidence, f"Make the effect idempotent, or {allow}")
-    answers = [one for one in _failed_calls(reader, record) if isinstance(one, ev.DependencyAnswer)]
-    if not outputs and answers:
-        return Party.APPLICATION.blamed(
-            f"{_call_words(reader, answers[0])}, but the call had taken effect",
-            f"Make the retry idempotent, or {allow}",
-        )
     if not outputs:
-        return Party.APPLICATION.blamed("it read the record once, and its id is there twice")
-    one, other = (each.send for each in outputs)
-    is_reread &= (one.owner, one.life) != (other.owner, other.life) or any(
-        one.sent.index < each.index < other.sent.index for each in deliveries
-    )
+        return _repeated_effect(reader, record, allow)
+    one, other = (output.send for output in outputs)
+    is_reread = record is not None and _was_read_again(_deliveries(reader, record), one, other)
+    # A library's retry keeps the record's timestamp. The application's own gets a new one.
     is_restamped = one.stamps[outputs[0].place] != other.stamps[outputs[1].place]
     is_same = outputs[0].record == outputs[1].record and one.life == other.life and one.owner == other.owner
     if is_same and not one.is_acknowledged and not is_restamped:
@@ -106,6 +94,26 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
         "the output was written, but its offset was not committed before the record was delivered again",
         f"Write both in one transaction, or {allow}",
     )
+
+
+def _repeated_effect(reader: ApplicationReader, record: Stored | None, allow: str) -> Blame:
+    """Explain an effect outside Kafka that happened twice, such as a row in a database."""
+    if record is not None and len(_deliveries(reader, record)) > 1:
+        evidence = "the record was delivered again, and its effect was repeated"
+        return Party.APPLICATION.blamed(evidence, f"Make the effect idempotent, or {allow}")
+    for call in _failed_calls(reader, record):
+        if isinstance(call, ev.DependencyAnswer):
+            evidence = f"{_call_words(reader, call)}, but the call had taken effect"
+            return Party.APPLICATION.blamed(evidence, f"Make the retry idempotent, or {allow}")
+    return Party.APPLICATION.blamed("it read the record once, and its id is there twice")
+
+
+def _was_read_again(deliveries: Sequence[Event], first: Send, second: Send) -> bool:
+    """Whether another delivery of the input can have caused the second output."""
+    if len(deliveries) < 2:
+        return False
+    is_other_process = (first.owner, first.life) != (second.owner, second.life)
+    return is_other_process or any(first.sent.index < delivery.index < second.sent.index for delivery in deliveries)
 
 
 def reordered(reader: ApplicationReader, early: Stored, passed: Stored) -> Blame:
@@ -154,6 +162,12 @@ def skipped(
             "no request with this id reached the cluster",
             "Mark a row as sent only after its record is acknowledged" if reader.faults else "",
         ), ()
+    records = [one for one in inputs.values() if one is not None]
+    return _never_read(reader, record) or _after_delivery(reader, records, worked_to)
+
+
+def _never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple[int, ...]] | None:
+    """Explain why the consumers have passed a record without reading it. Return None if they did read it."""
     if record.offset == reader.expired.get(str(record.send.sent.key)):
         why = "retention had deleted the records before it, and the consumer went on at the end of the log"
         return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest"), ()
@@ -164,13 +178,12 @@ def skipped(
     if _was_passed_by_reset(_partition_of(reader, record), record.offset):
         why = "the group had no offset for that partition yet, so its next consumer began at the end"
         return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest; a later --seed hits a group with offsets"), ()
-    if not _deliveries(reader, record):
-        if all(read.from_offset > record.offset for read in _partition_of(reader, record).reads) and (
-            not _passing_commits(reader, record, reader.facts.first_event)
-        ):
-            return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
-        return Party.APPLICATION.blamed("the group committed past it, but no consumer had fetched it"), ()
-    return _after_delivery(reader, [one for one in inputs.values() if one is not None], worked_to)
+    if _deliveries(reader, record):
+        return None
+    has_begun_later = all(read.from_offset > record.offset for read in _partition_of(reader, record).reads)
+    if has_begun_later and not _passing_commits(reader, record, before=reader.facts.first_event):
+        return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
+    return Party.APPLICATION.blamed("the group committed past it, but no consumer had fetched it"), ()
 
 
 def _overtaken_ids(reader: ApplicationReader, sinks: list[str]) -> set[str]:
@@ -195,10 +208,11 @@ def _was_passed_by_reset(partition: Partition, offset: int) -> bool:
     """Whether a fetch jumped past this offset before anything was committed."""
     committed = min((commits[0].event.index for commits in partition.commits.values()), default=NEVER)
     reads = [read for read in partition.reads if read.answer.index < committed]
-    return any(
-        after.from_offset > max(offset, before.from_offset, *(last + 1 for last in before.offsets[-1:]))
-        for before, after in pairwise(reads)
-    )
+    for before, after in pairwise(reads):
+        position = max(before.from_offset, before.offsets[-1] + 1) if before.offsets else before.from_offset
+        if after.from_offset > max(offset, position):
+            return True
+    return False
 
 
 def _after_delivery(

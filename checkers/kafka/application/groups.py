@@ -13,6 +13,7 @@ waited since its arrival.
 
 from bisect import bisect_right
 from collections import Counter
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -141,19 +142,15 @@ def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
     assigned = {key for one in group.membership if isinstance(one, ev.AppAssignment) for key in one.partitions}
     committed = {each.topic for each in reader.partitions.values() if group.name in each.commits}
     inputs = committed.intersection(topic for sources, _ in reader.facts.topics for topic in sources)
-    return [
-        partition
-        for partition in reader.partitions.values()
-        if partition.log is not None
-        and not partition.is_deleted
-        and (partition.topic in subscribed or not subscribed)
-        and (
-            partition.key in assigned
-            or group.name in partition.commits
-            or (partition.topic in inputs and not partition.reads and not partition.commits)
-            or reader.created.get(partition.topic, 0) < subscribed.get(partition.topic, 0)
-        )
-    ]
+
+    def belongs_to_group(partition: Partition) -> bool:
+        if partition.log is None or partition.is_deleted or (subscribed and partition.topic not in subscribed):
+            return False
+        is_unread_input = partition.topic in inputs and not partition.reads and not partition.commits
+        existed_at_join = reader.created.get(partition.topic, 0) < subscribed.get(partition.topic, 0)
+        return partition.key in assigned or group.name in partition.commits or is_unread_input or existed_at_join
+
+    return list(filter(belongs_to_group, reader.partitions.values()))
 
 
 def _add_partition(standing: Standing, partition: Partition, now_us: int, faults_end_us: int, expired: int) -> None:
@@ -167,27 +164,18 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     reads = [read for read in partition.reads if not instances or read.instance in instances]
     commits = partition.commits.get(group.name, [])
     start = reads[0].from_offset if reads else partition.log.start_offset
-    steps = (
-        [(commit.offset, commit.event.time_us) for commit in commits]
-        if group.has_tried_to_commit
-        else [(read.offsets[-1] + 1, read.answer.time_us) for read in reads if read.offsets]
-    )
-    ends = [batch.offset + len(batch.records) for batch in batches]
-    reached = start
-    for offset, time_us in steps:
-        place = bisect_right(ends, reached)
-        if offset > reached and place < len(batches):
-            send = batches[place].send
-            is_of_input = send is not None and send.owner is None
-            standing.advances.append(Advance(time_us, _arrival_us(batches[place]), is_of_input))
-        reached = max(reached, offset)
+    if group.has_tried_to_commit:
+        steps = [(commit.offset, commit.event.time_us) for commit in commits]
+    else:
+        steps = [(read.offsets[-1] + 1, read.answer.time_us) for read in reads if read.offsets]
+    standing.advances += _advances(batches, start, steps)
     committed = _committed(commits, reads, partition.log.next_offset) if commits else start
     if commits and committed > commits[-1].offset:
         standing.set_back.append(partition.key)
     position = max(committed, expired, partition.log.expired_below)
     if position > partition.log.next_offset:
         standing.beyond_end.append(partition.key)
-    waiting = [batch for batch in batches[bisect_right(ends, position) :] if _arrival_us(batch) <= now_us]
+    waiting = [batch for batch in batches[_place_of(position, batches) :] if _arrival_us(batch) <= now_us]
     if not waiting or waiting[0].send is None:
         return
     place = max(0, position - waiting[0].offset)
@@ -198,6 +186,24 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     delivered = max((read.offsets[-1] for read in reads if read.offsets), default=-1)
     standing.is_delivered &= delivered >= waiting[-1].offset
     standing.is_looping |= _is_looping([read for read in reads if read.answer.time_us >= faults_end_us], position)
+
+
+def _advances(batches: Sequence[Batch], start: int, steps: list[tuple[int, int]]) -> Iterator[Advance]:
+    """Yield the steps, each an offset and a time, that went beyond all earlier ones while records were left."""
+    reached = start
+    for offset, time_us in steps:
+        if offset <= reached:
+            continue
+        place = _place_of(reached, batches)
+        if place < len(batches):
+            send = batches[place].send
+            yield Advance(time_us, _arrival_us(batches[place]), is_of_input=send is not None and send.owner is None)
+        reached = offset
+
+
+def _place_of(offset: int, batches: Sequence[Batch]) -> int:
+    """Return the place of the first batch that has a record at or above this offset."""
+    return bisect_right(batches, offset, key=lambda batch: batch.offset + len(batch.records))
 
 
 def _committed(commits: list[Commit], reads: list[Read], end_offset: int) -> int:

@@ -15,7 +15,7 @@ from itertools import pairwise
 from fencepost.checkers.kafka.application.groups import Standing
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
-from fencepost.checkers.kafka.guarantees.traffic import Send, Stored
+from fencepost.checkers.kafka.guarantees.traffic import Partition, Send, Stored
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.plurals import count
 
@@ -84,24 +84,36 @@ class LateOutput:
     """
 
     def __init__(self, reader: ApplicationReader, standings: Sequence[Standing], healed_us: int, now_us: int) -> None:
-        self._reader, self._now_us, partitions = reader, now_us, reader.finish()
-        self._read = {each.topic for each in partitions if each.reads}
+        self._reader = reader
+        self._now_us = now_us
+        partitions = reader.finish()
+        self._read = {partition.topic for partition in partitions if partition.reads}
         self._sinks = {topic for _, sinks in reader.facts.topics for topic in sinks if reader.facts.expect == "each"}
-        read_sends = (send for each in partitions if each.topic in self._read for send in each.sends)
-        self._inputs = [send for send in read_sends if send.owner is None and send.sent.time_us <= now_us]
-        passed_us = [step.time_us for one in standings for step in one.advances if step.is_of_input]
-        ends_us = [*passed_us, *(send.sent.time_us for send in self._inputs)]
+        readable = (send for partition in partitions if partition.topic in self._read for send in partition.sends)
+        #: A send without an owner comes from the setup or a feed, and not from the application.
+        self._inputs = [send for send in readable if send.owner is None and send.sent.time_us <= now_us]
+        self.batches: dict[str, list[Stored]] = {}
+        if self._inputs:
+            late = self._output_since(partitions, max(healed_us, self._end_of_input_us(standings)))
+            self.batches = {topic: firsts for topic, firsts in late.items() if len(firsts) >= _LEAST_COPIES}
+
+    def _end_of_input_us(self, standings: Sequence[Standing]) -> int:
+        """Return when an input was last written, or passed by a consumer group."""
+        times_us = [send.sent.time_us for send in self._inputs]
+        times_us += [step.time_us for standing in standings for step in standing.advances if step.is_of_input]
         # A commit at the application's exit does not undo what came before it.
-        since_us = max([healed_us, *(one for one in ends_us if one <= now_us)])
+        return max(time_us for time_us in times_us if time_us <= self._now_us)
+
+    def _output_since(self, partitions: Sequence[Partition], since_us: int) -> dict[str, list[Stored]]:
         late: dict[str, list[Stored]] = {}
         for partition in partitions:
-            if self._inputs and partition.log is not None and partition.topic in self._read | self._sinks:
-                late.setdefault(partition.topic, []).extend(
-                    Stored(offset, send, 0)
-                    for offset, _, send in partition.log.batches
-                    if send is not None and send.owner is not None and since_us < send.sent.time_us <= now_us
-                )
-        self.batches = {topic: firsts for topic, firsts in late.items() if len(firsts) >= _LEAST_COPIES}
+            if partition.log is None or partition.topic not in self._read | self._sinks:
+                continue
+            firsts = late.setdefault(partition.topic, [])
+            for offset, _, send in partition.log.batches:
+                if send is not None and send.owner is not None and since_us < send.sent.time_us <= self._now_us:
+                    firsts.append(Stored(offset, send, place=0))
+        return late
 
     def loops(self) -> list[Loop]:
         """Return the loop with the most copies of each topic that has one."""
@@ -112,6 +124,7 @@ class LateOutput:
         return [max(loops, key=lambda loop: loop.copies) for loops in by_topic if loops]
 
     def _loops_in(self, topic: str, inputs: Counter[str]) -> list[Loop]:
+        """Group a topic's late records by their input's id, or None without one. `inputs` counts those ids."""
         by_id: dict[str | None, dict[Send, Stored]] = {}
         for offset, send, _ in sorted(self.batches[topic], key=lambda first: first.send.number):
             for place, name in enumerate(self._ids(send)):

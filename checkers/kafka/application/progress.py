@@ -59,9 +59,12 @@ _FINAL_ERRORS = frozenset(
 
 @dataclass(slots=True)
 class Progress:
-    """What is known about the application's progress at `now_us`. has_ended: it is not running any more.
+    """What is known about the application's progress at `now_us`.
 
-    stalls: the violations. gaps: the work that was left without a violation. unseen: the groups that never commit.
+    has_ended: it is not running any more.
+    stalls: the violations.
+    gaps: the work that was left without a violation.
+    unseen: the groups that never commit.
     """
 
     reader: ApplicationReader

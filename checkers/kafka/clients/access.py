@@ -18,7 +18,7 @@ checked, because they do not report what they have applied.
 
 from collections.abc import Iterable, Iterator, Mapping
 from types import MappingProxyType
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -42,10 +42,17 @@ DENIAL = Rule(
 )
 
 
-#: principal, operation, resource type, resource name
-Denial = tuple[str, str, str, str]
 #: The operations whose permissions are checked.
 Checked = ev.Produce | ev.Poll | ev.CommitOffsets | ev.FetchOffsets | ev.DescribeConfig
+
+
+class Denial(NamedTuple):
+    """An ACL with the permission DENY."""
+
+    principal: str
+    operation: str
+    resource_type: str
+    resource_name: str
 
 
 def _is_denial(kind: str, fields: Mapping[str, Any]) -> bool:
@@ -75,7 +82,7 @@ class DenialEnforced(BaseChecker):
         self._in_force: dict[Denial, int] = {}
         #: process -> the denial that it is deleting; and the denials with an indeterminate deletion
         self._deleting: dict[int, Denial] = {}
-        self._in_doubt: set[Denial] = set()
+        self._perhaps_deleted: set[Denial] = set()
         #: process -> its open invocation, and the denials in force when it started
         self._open: dict[int, tuple[Event, dict[Denial, int]]] = {}
 
@@ -108,8 +115,10 @@ class DenialEnforced(BaseChecker):
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         for offset, kind, fields in event.records:
             if offset >= self._known_end and _is_denial(kind, fields):
-                denial = (fields["principal"], fields["operation"], fields["resource_type"], fields["resource_name"])
-                if denial in self._in_doubt or denial in self._deleting.values():
+                denial = Denial(
+                    fields["principal"], fields["operation"], fields["resource_type"], fields["resource_name"]
+                )
+                if denial in self._perhaps_deleted or denial in self._deleting.values():
                     self.skip(DENIAL, NOT_OBSERVED)
                 else:
                     self.compared(DENIAL)  # with the deletions that are under way
@@ -133,14 +142,14 @@ class DenialEnforced(BaseChecker):
         """A deletion may take effect as soon as it is requested, and at any later time if an attempt got no answer."""
         if event.type == INVOKE:
             resource_type, _, name = event.key.partition(":")
-            denial = (event.principal, event.operation, resource_type, name)
+            denial = Denial(event.principal, event.operation, resource_type, name)
             self._deleting[event.process] = denial
             self._denials.pop(denial, None)
             self._in_force.pop(denial, None)
         else:
             denied = self._deleting.pop(event.process, None)
             if denied is not None and event.may_act_later:
-                self._in_doubt.add(denied)
+                self._perhaps_deleted.add(denied)
 
     # --- the clients' results -------------------------------------------------------------------------------------
 
@@ -153,18 +162,18 @@ class DenialEnforced(BaseChecker):
         begun = self._open.pop(event.process, None)
         if begun is None or event.type != OK:
             return
-        invocation, bound = begun
+        invocation, in_force_at_start = begun
         principal = self._principals[event.process % len(self._principals)]
         for operation, resource_type, name in needed_permissions(invocation, event):
-            for denial, index in bound.items():
+            for denial, index in in_force_at_start.items():
                 self.compared(DENIAL)
                 if self._in_force.get(denial) == index and _denies(denial, principal, operation, resource_type, name):
                     self.report(
                         DENIAL,
                         f"The {event.f} request of {principal} succeeded at {seconds(event.time_us)}, but it should "
                         f"have been refused. It needs {operation} on {resource_type}:{name}, and an ACL denies "
-                        f"{denial[1]} to {denial[0]} (event {index}). Every running broker had applied that ACL "
-                        "before the request started",
+                        f"{denial.operation} to {denial.principal} (event {index}). Every running broker had "
+                        "applied that ACL before the request started",
                         event,
                         (index, invocation.index),
                         key=f"{resource_type}:{name}",
@@ -173,10 +182,10 @@ class DenialEnforced(BaseChecker):
 
 def _denies(denial: Denial, principal: str, operation: str, resource_type: str, name: str) -> bool:
     return (
-        denial[0] in (principal, "User:*")
-        and denial[1] in (operation, "ALL")
-        and denial[2] == resource_type
-        and covers(denial[3], name)
+        denial.principal in (principal, "User:*")
+        and denial.operation in (operation, "ALL")
+        and denial.resource_type == resource_type
+        and covers(denial.resource_name, name)
     )
 
 

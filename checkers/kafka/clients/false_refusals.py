@@ -323,9 +323,10 @@ class FalseRefusals(BaseChecker):
 
     def _has_leader_lacked(self, refused: ev.Produce, last: ev.Produce | None) -> bool:
         """Whether a leader began without a record of the refused write, or of the client's last acknowledged one."""
+        records = [*refused.records, *last.records] if last else refused.records
         return any(
             partition.is_abandoned(entry)
-            for record in (*refused.records, *(last.records if last else ()))
+            for record in records
             for partition, entry in self.state.ledger.written(refused.key, record)
         )
 

@@ -111,7 +111,8 @@ class LogTransactions:
         replay = self._replays.get(log)
         if replay is None or (replay.last is not None and not log.holds(replay.last)):
             replay = self._replays[log] = Replay()
-        for entry in log.entries[0 if replay.last is None else replay.last.offset + 1 :]:
+        first_new = 0 if replay.last is None else replay.last.offset + 1
+        for entry in log.entries[first_new:]:
             replay.last = entry
             batch = self._batches.starting_at(key, entry)
             if batch is not None and batch.marker is None:

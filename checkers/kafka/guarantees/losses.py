@@ -118,7 +118,9 @@ def _missing(due: Sequence[Send], log: Log) -> Iterator[Missing]:
     lacking = Counter(record for send in due for record in send.records)
     lacking.subtract(log.records())
     for send in due:
-        for place, record in enumerate(() if send in own else send.records):
+        if send in own:
+            continue
+        for place, record in enumerate(send.records):
             if lacking[record] > 0:
                 lacking[record] -= 1
                 yield Missing(send, place, log)

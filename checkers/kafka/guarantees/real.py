@@ -52,7 +52,8 @@ class RealReader(OperationReader):
     def _partition(self, key: str) -> Partition:
         partition = Partition(key, leaders=self._leaders.get(key, []))
         deletion = next((request for request in self._requests if request.key == partition.topic), None)
-        partition.is_deleted, end = deletion is not None, NEVER if deletion is None else deletion.index
+        partition.is_deleted = deletion is not None
+        end = NEVER if deletion is None else deletion.index
         partition.sends = [send for send in self.sends.get(key, ()) if send.sent.index < end]
         partition.reads = [read for read in self.reads.get(key, ()) if read.answer.index < end]
         for send in partition.sends:
@@ -61,7 +62,8 @@ class RealReader(OperationReader):
             if send.is_acknowledged and send.acks in self.promised_acks and not send.is_transactional:
                 send.promise = send.answer
         sends = {send.records[0]: send for send in partition.sends}
-        logs = [final_log(*call, sends) for call in self.finals if call[1].key == key and call[1].index < end]
+        logs = [final_log(asked, read, sends) for asked, read in self.finals if read.key == key and read.index < end]
+        # Of each isolation level, only the last read counts.
         last = {log.is_read_committed: log for log in logs}
         partition.finals = [log for log in logs if log in last.values()]
         partition.log = logs[-1] if logs else None

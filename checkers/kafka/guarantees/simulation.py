@@ -9,6 +9,7 @@ A record that the user's producers send with acks=0 or acks=1 is promised once a
 of a hand-written produce (`asked_acks` in the header), whose loss is expected.
 """
 
+from collections.abc import Iterable
 from copy import copy
 from itertools import groupby
 
@@ -39,7 +40,12 @@ from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class SimulationReader(OperationReader):
-    """Needs the shared ledger to be settled, which the checker of committed records does at its end."""
+    """Needs the shared ledger to be settled, which the checker of committed records does at its end.
+
+    A partition's *ledger* has what its replicas wrote, committed and lost; its `starts` are the logs of its leaders
+    when they took over. A topic that is created again has the same `key`, such as orders-0, but a ledger with another
+    `name`. A send is *promised* if its records must be in the final log.
+    """
 
     _last: Event
 
@@ -72,29 +78,38 @@ class SimulationReader(OperationReader):
 
     def finish(self) -> list[Partition]:
         ledgers = self.state.ledger.partitions
-        sends: dict[str, dict[str, Send]] = {name: {} for name in ledgers}
-        for key, listed in self.sends.items():
-            for send in listed:
-                places = dict.fromkeys(ledger for ledger, _ in self.state.ledger.written(key, send.records[0]))
-                for ledger in places or [each for each in ledgers.values() if each.key == key]:
-                    sends[ledger.name][send.records[0]] = send if len(places) == 1 else copy(send)
+        sends = self._sends_by_ledger()
         partitions = {name: self._partition(ledger, sends[name]) for name, ledger in ledgers.items()}
         for key, reads in self.reads.items():
             self._place_reads(key, reads, partitions)
             if unsent := self.unsent(key):
                 self.gaps.append(f"{count(len(unsent), 'record')} read from {key} that no client sent there")
-        resolved = sum(
-            batch.send is not None and not (batch.send.is_acknowledged and batch.send.acks == ACKS_ALL)
-            for each in partitions.values()
-            if each.log is not None
-            for batch in each.log.batches
-        )
+        self._note_unacknowledged(partitions.values())
+        return list(partitions.values())
+
+    def _sends_by_ledger(self) -> dict[str, dict[str, Send]]:
+        """Return each ledger's sends, by their first record. A send that may belong to several is copied for each."""
+        ledgers = self.state.ledger.partitions
+        sends: dict[str, dict[str, Send]] = {name: {} for name in ledgers}
+        for key, listed in self.sends.items():
+            of_key = [ledger for ledger in ledgers.values() if ledger.key == key]
+            for send in listed:
+                record = send.records[0]
+                written_to = dict.fromkeys(ledger for ledger, _ in self.state.ledger.written(key, record))
+                possible = written_to or of_key
+                for ledger in possible:
+                    sends[ledger.name][record] = send if len(written_to) == 1 else copy(send)
+        return sends
+
+    def _note_unacknowledged(self, partitions: Iterable[Partition]) -> None:
+        logs = [partition.log for partition in partitions if partition.log is not None]
+        stored = [batch.send for log in logs for batch in log.batches if batch.send is not None]
+        resolved = len([send for send in stored if not (send.is_acknowledged and send.acks == ACKS_ALL)])
         if resolved:
             self.notes.append(
                 f"the cluster's log has {count(resolved, 'record')} without an acks=all acknowledgement "
                 "(indeterminate, acks=0 or acks=1); such records count as appended"
             )
-        return list(partitions.values())
 
     # --- sends and logs -----------------------------------------------------------------------------------------------
 
@@ -122,7 +137,8 @@ class SimulationReader(OperationReader):
                 continue
             if send is None:
                 is_hidden = entry is not None and entry in self.state.transaction_logs.appended
-                partition.sends.append(send := Send(acknowledged.event, (acknowledged.record,), is_hidden=is_hidden))
+                send = Send(acknowledged.event, (acknowledged.record,), is_hidden=is_hidden)
+                partition.sends.append(send)
             elif send.promise is not None and send.offset == answered.get(send):
                 continue
             send.promise, send.offset = acknowledged.event, acknowledged.offset
@@ -136,8 +152,9 @@ class SimulationReader(OperationReader):
     def _promise_weakly(self, ledger: PartitionLedger, send: Send) -> None:
         written = self.state.ledger.written(ledger.key, send.records[0])
         if written and all(place is ledger and _is_intact(ledger, entry) for place, entry in written):
-            self._entries[send] = written[-1][1]
-            send.promise, send.offset = send.answer, written[-1][1].offset
+            _, last_copy = written[-1]
+            self._entries[send] = last_copy
+            send.promise, send.offset = send.answer, last_copy.offset
 
     def _leaders_log(self, ledger: PartitionLedger, sends: dict[str, Send]) -> Log:
         """Return the log of the newest leader. If a fault or a deletion has taken it, return it as it was before."""
@@ -169,7 +186,7 @@ class SimulationReader(OperationReader):
             batches_of(pairs, sends, False),
             self._last,
             f"The log of broker {start.node}, the newest leader,",
-            NEVER if is_intact else start.event.index,
+            began=NEVER if is_intact else start.event.index,
             is_whole=True,
             is_internal=True,
             broker=start.node,

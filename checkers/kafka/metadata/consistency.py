@@ -17,6 +17,7 @@ The committed records come from the `metadata-applied` events of the controllers
 report of each offset counts.
 """
 
+from dataclasses import dataclass
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -63,6 +64,34 @@ BOOTSTRAP = Rule(
     "KAFKA-20839",
     modes=WITH_QUORUM,
 )
+#: The leader in a PartitionChangeRecord that does not change it.
+_NO_LEADER_CHANGE = -2
+
+
+@dataclass(slots=True)
+class _Registration:
+    """A committed registration of a broker, and the index of its event."""
+
+    broker: int
+    incarnation: str
+    epoch: int
+    event: int
+
+
+@dataclass(slots=True)
+class _Topic:
+    """A topic that exists or has existed, and the index of the event that created it."""
+
+    name: str
+    event: int
+
+
+@dataclass(slots=True)
+class _Epochs:
+    """The leader epoch and the partition epoch of a partition."""
+
+    leader: int
+    partition: int
 
 
 class MetadataConsistency(BaseChecker):
@@ -88,18 +117,19 @@ class MetadataConsistency(BaseChecker):
         self._committed_in: Event | None = None
         #: end offset -> (image digest, leader epoch, event) of the first node that applied it
         self._images: dict[int, tuple[str, int, ev.MetadataApplied]] = {}
-        #: (node, role) -> (end offset, event) in this incarnation
-        self._positions: dict[tuple[int, str], tuple[int, int]] = {}
+        #: (node, role) -> what it has last applied in this incarnation
+        self._positions: dict[tuple[int, str], ev.MetadataApplied] = {}
         self._has_committed_records = False
         #: The index of the first event that wrote metadata.version, committed or not.
         self._bootstrap: int | None = None
-        #: broker epoch -> (broker, incarnation, event); broker -> (broker epoch, incarnation, event)
-        self._broker_epochs: dict[int, tuple[int, str, int]] = {}
-        self._brokers: dict[int, tuple[int, str, int]] = {}
-        #: name -> topic id; topic id -> (name, event); (topic id, partition) -> [leader epoch, partition epoch]
+        #: The first registration with each broker epoch, and the last of each broker.
+        self._broker_epochs: dict[int, _Registration] = {}
+        self._brokers: dict[int, _Registration] = {}
+        #: name -> topic id, for the topics that exist
         self._topics: dict[str, str] = {}
-        self._topic_ids: dict[str, tuple[str, int]] = {}
-        self._partitions: dict[tuple[str, int], list[int]] = {}
+        self._topic_ids: dict[str, _Topic] = {}
+        #: By topic id and partition.
+        self._partitions: dict[tuple[str, int], _Epochs] = {}
         self._handlers = {
             "RegisterBrokerRecord": self._on_register_broker,
             "UnregisterBrokerRecord": self._on_unregister_broker,
@@ -168,15 +198,16 @@ class MetadataConsistency(BaseChecker):
     def _check_order(self, event: ev.MetadataApplied, role: str, end: int) -> None:
         position = (event.node, role)
         before = self._positions.get(position)
-        if before is not None and end <= before[0]:
+        if before is not None and end <= before.end_offset:
             self.report(
                 LOG_MATCHING,
                 f"At {seconds(event.time_us)} {_applier(event)} applied the metadata up to offset {end}, after it had "
-                f"reached offset {before[0]} (event {before[1]}). Records must be applied once and in order.",
+                f"reached offset {before.end_offset} (event {before.index}). Records must be applied once and "
+                "in order.",
                 event,
-                (before[1],),
+                (before.index,),
             )
-        self._positions[position] = (end, event.index)
+        self._positions[position] = event
 
     def _check_new_records(self, event: Event) -> None:
         for offset, kind, fields in self.state.metadata.new_records:
@@ -204,38 +235,40 @@ class MetadataConsistency(BaseChecker):
     def _on_register_broker(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         broker, incarnation, epoch = fields["broker_id"], fields["incarnation_id"], fields["broker_epoch"]
         before = self._brokers.get(broker)
-        self._brokers[broker] = (epoch, incarnation, event.index)
-        owner = self._broker_epochs.setdefault(epoch, (broker, incarnation, event.index))
+        self._brokers[broker] = _Registration(broker, incarnation, epoch, event.index)
+        owner = self._broker_epochs.setdefault(epoch, self._brokers[broker])
         self.compared(EPOCH_UNIQUE)
-        if owner[:2] != (broker, incarnation):
+        if (owner.broker, owner.incarnation) != (broker, incarnation):
             self.report(
                 EPOCH_UNIQUE,
                 f"The committed registration at offset {offset} gives broker {broker} (incarnation {incarnation}) the "
-                f"broker epoch {epoch}, which belongs to broker {owner[0]}, incarnation {owner[1]} (event {owner[2]}).",
+                f"broker epoch {epoch}, which belongs to broker {owner.broker}, incarnation {owner.incarnation} "
+                f"(event {owner.event}).",
                 event,
-                (owner[2],),
+                (owner.event,),
                 node=broker,
             )
         if before is None:
             return
         if self._keeps_broker_epochs:
             self.compared(EPOCH_ON_RESTART)
-        if before[1] == incarnation and before[0] != epoch:
-            self._report_needless_epoch(event, broker, incarnation, before[0], epoch, before[2])
-        elif before[1] != incarnation and epoch <= before[0]:
+        if before.incarnation == incarnation and before.epoch != epoch:
+            self._report_needless_epoch(event, broker, incarnation, before.epoch, epoch, before.event)
+        elif before.incarnation != incarnation and epoch <= before.epoch:
             self.report(
                 EPOCH_UNIQUE,
                 f"The committed registration at offset {offset} gives the new incarnation {incarnation} of broker "
-                f"{broker} the broker epoch {epoch}. It must be higher than the previous one, {before[0]} (event "
-                f"{before[2]}).",
+                f"{broker} the broker epoch {epoch}. It must be higher than the previous one, {before.epoch} (event "
+                f"{before.event}).",
                 event,
-                (before[2],),
+                (before.event,),
                 node=broker,
             )
 
     def _on_unregister_broker(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         """Clear the incarnation, so that the same process may register again with a higher broker epoch."""
-        self._brokers[fields["broker_id"]] = (fields["broker_epoch"], "", event.index)
+        broker = fields["broker_id"]
+        self._brokers[broker] = _Registration(broker, "", fields["broker_epoch"], event.index)
 
     @handles()
     def _on_registration(self, event: ev.BrokerRegistration) -> None:
@@ -283,40 +316,41 @@ class MetadataConsistency(BaseChecker):
     def _on_partition(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         key = (fields["topic_id"], fields["partition"])
         self._require_topic(event, offset, fields["topic_id"], "PartitionRecord")
-        epochs = [fields["leader_epoch"], fields["partition_epoch"]]
+        epochs = _Epochs(fields["leader_epoch"], fields["partition_epoch"])
         before = self._partitions.get(key)
         if before is not None:
             self.compared(PARTITION_EPOCH)
-        if before is not None and (epochs[0] < before[0] or epochs[1] < before[1]):
+        if before is not None and (epochs.leader < before.leader or epochs.partition < before.partition):
             self.report(
                 PARTITION_EPOCH,
-                f"The committed PartitionRecord at offset {offset} sets {self._name(*key)} to leader epoch {epochs[0]} "
-                f"and partition epoch {epochs[1]}, after it had been at {before[0]} and {before[1]}. Epochs must "
-                "never decrease.",
+                f"The committed PartitionRecord at offset {offset} sets {self._name(*key)} to leader epoch "
+                f"{epochs.leader} and partition epoch {epochs.partition}, after it had been at {before.leader} and "
+                f"{before.partition}. Epochs must never decrease.",
                 event,
                 against=self.state.last_record(event.index, *key),
             )
         self._partitions[key] = epochs
 
     def _on_partition_change(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
-        key = (fields["topic_id"], fields["partition"])
-        epochs = self._partitions.get(key)
+        topic_id, partition = fields["topic_id"], fields["partition"]
+        epochs = self._partitions.get((topic_id, partition))
         self.compared(TOPIC_ID)
         if epochs is None:
             self.report(
                 TOPIC_ID,
-                f"The committed PartitionChangeRecord at offset {offset} changes partition {key[1]} of topic id "
-                f"{key[0]}, which does not exist at this offset.",
+                f"The committed PartitionChangeRecord at offset {offset} changes partition {partition} of topic id "
+                f"{topic_id}, which does not exist at this offset.",
                 event,
-                against=self.state.last_record(event.index, key[0]),
+                against=self.state.last_record(event.index, topic_id),
             )
             return
-        epochs[1] += 1
-        if fields.get("leader", -2) != -2:
-            epochs[0] += 1
+        epochs.partition += 1
+        if fields.get("leader", _NO_LEADER_CHANGE) != _NO_LEADER_CHANGE:
+            epochs.leader += 1
 
     def _name(self, topic_id: str, partition: int) -> str:
-        return f"{self._topic_ids.get(topic_id, (topic_id, 0))[0]}-{partition}"
+        topic = self._topic_ids.get(topic_id)
+        return f"{topic_id if topic is None else topic.name}-{partition}"
 
     # --- topics -----------------------------------------------------------------------------------------------------
 
@@ -325,7 +359,7 @@ class MetadataConsistency(BaseChecker):
         self.compared(TOPIC_ID)
         holder = self._topics.get(name)
         if holder is not None:
-            index = self._topic_ids[holder][1]
+            index = self._topic_ids[holder].event
             self.report(
                 TOPIC_ID,
                 f"The committed TopicRecord at offset {offset} creates topic {name} with id {topic_id}, although "
@@ -339,25 +373,25 @@ class MetadataConsistency(BaseChecker):
             self.report(
                 TOPIC_ID,
                 f"The committed TopicRecord at offset {offset} gives topic {name} the id {topic_id}, which topic "
-                f"{used[0]} has or had (event {used[1]}). An id must not be reused.",
+                f"{used.name} has or had (event {used.event}). An id must not be reused.",
                 event,
-                (used[1],),
+                (used.event,),
                 key=name,
             )
         self._topics[name] = topic_id
-        self._topic_ids[topic_id] = (name, event.index)
+        self._topic_ids[topic_id] = _Topic(name, event.index)
 
     def _on_remove_topic(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         topic_id = fields["topic_id"]
         if not self._require_topic(event, offset, topic_id, "RemoveTopicRecord"):
             return
-        del self._topics[self._topic_ids[topic_id][0]]
+        del self._topics[self._topic_ids[topic_id].name]
         for key in [key for key in self._partitions if key[0] == topic_id]:
             del self._partitions[key]
 
     def _require_topic(self, event: Event, offset: int, topic_id: str, kind: str) -> bool:
         """Return whether the topic exists at this offset. Report a violation if it does not."""
-        name = self._topic_ids.get(topic_id, ("", 0))[0]
+        name = self._topic_ids[topic_id].name if topic_id in self._topic_ids else ""
         self.compared(TOPIC_ID)
         if self._topics.get(name) == topic_id:
             return True
@@ -376,4 +410,5 @@ def _applier(event: ev.MetadataApplied) -> str:
 
 
 def _is_version(record: tuple[str, ev.RecordFields]) -> bool:
-    return record[0] == "FeatureLevelRecord" and bool(record[1]["name"] == "metadata.version")
+    kind, fields = record
+    return kind == "FeatureLevelRecord" and bool(fields["name"] == "metadata.version")

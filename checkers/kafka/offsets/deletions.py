@@ -17,6 +17,7 @@ vanish without a tombstone.
 """
 
 from dataclasses import dataclass
+from itertools import chain
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -46,9 +47,21 @@ STAYS_DELETED = Rule(
     assumes=INTACT_RECORDS,
 )
 
-#: (group, partition)
-_Place = tuple[str, str]
 OffsetOperation = ev.OffsetFetch | ev.DeleteOffsets | ev.DeleteGroup
+
+
+class _Place(NamedTuple):
+    """What a committed offset belongs to."""
+
+    group: str
+    partition: str
+
+
+class _Tombstone(NamedTuple):
+    """The record in __consumer_offsets that deletes an offset."""
+
+    log: PartitionLedger
+    entry: LogEntry
 
 
 @dataclass(slots=True)
@@ -56,23 +69,27 @@ class _Deletion:
     """The commits that were accepted before the event `since` are deleted, as `event` shows.
 
     epoch: the coordinator's.
-    tombstone: its log and its entry.
     topic_id: it holds only if that topic was removed.
     """
 
     since: int
     event: Event
     epoch: int
-    tombstone: tuple[PartitionLedger, LogEntry] | None = None
+    tombstone: _Tombstone | None = None
     topic_id: str | None = None
+
+    def covers(self, commit: ev.OffsetsAccepted) -> bool:
+        return commit.index < self.since and commit.coordinator_epoch <= self.epoch
 
     @property
     def is_committed(self) -> bool:
-        return self.tombstone is not None and self.tombstone[0].is_committed(self.tombstone[1])
+        return self.tombstone is not None and self.tombstone.log.is_committed(self.tombstone.entry)
 
     @property
     def is_committed_by_its_coordinator(self) -> bool:
-        return self.tombstone is not None and self.tombstone[1] in self.tombstone[0].committed_before(self.epoch + 1)
+        return self.tombstone is not None and self.tombstone.entry in self.tombstone.log.committed_before(
+            self.epoch + 1
+        )
 
 
 class _Open(NamedTuple):
@@ -113,7 +130,7 @@ class OffsetDeletions(BaseChecker):
     @handles()
     def _on_accepted(self, event: ev.OffsetsAccepted) -> None:
         for partition in event.record_offsets or ():
-            self._commits.setdefault((event.key, partition), []).append(event)
+            self._commits.setdefault(_Place(event.key, partition), []).append(event)
 
     @handles()
     def _on_loaded(self, event: ev.CoordinatorLoaded) -> None:
@@ -122,13 +139,13 @@ class OffsetDeletions(BaseChecker):
     # --- deletions ------------------------------------------------------------------------------------------------
 
     def _add(self, place: _Place, deletion: _Deletion) -> None:
-        self._deletions.setdefault(place[0], {}).setdefault(place[1], []).append(deletion)
+        self._deletions.setdefault(place.group, {}).setdefault(place.partition, []).append(deletion)
 
     @handles()
     def _on_tombstone(self, event: ev.Tombstone) -> None:
         group, partition = event.key, event.of
         if event.error is not None:
-            self._refusals[event.node, (group, partition or "")] = event.index
+            self._refusals[event.node, _Place(group, partition or "")] = event.index
             return
         self.compared(REQUESTED)
         if isinstance(event, ev.OffsetDeleted) and not self._is_requested(event):
@@ -142,8 +159,8 @@ class OffsetDeletions(BaseChecker):
         log = self.state.ledger.named.get(event.partition)
         entry = entry_at(log, event.node, event.record_offset)
         if partition is not None:
-            tombstone = None if log is None or entry is None else (log, entry)
-            self._add((group, partition), _Deletion(event.index, event, event.coordinator_epoch, tombstone))
+            tombstone = None if log is None or entry is None else _Tombstone(log, entry)
+            self._add(_Place(group, partition), _Deletion(event.index, event, event.coordinator_epoch, tombstone))
 
     def _is_requested(self, event: ev.OffsetDeleted) -> bool:
         if event.why == "topic":
@@ -162,7 +179,7 @@ class OffsetDeletions(BaseChecker):
         partition, timeline = event.of or "", self.state.timeline
         if not self.state.requests.deletions(topic_of(partition)):
             return False
-        commits = self._commits.get((event.key, partition))
+        commits = self._commits.get(_Place(event.key, partition))
         if self.header.mode != KRAFT or not commits:
             return True
         applied = timeline.earlier(commits[-1].index, ev.MetadataApplied, node=event.node)
@@ -180,7 +197,7 @@ class OffsetDeletions(BaseChecker):
             return
         for place, commits in self._commits.items():
             last = commits[-1]
-            if topic_of(place[1]) != topic or last.node != event.node or not created < last.index < asked[0]:
+            if topic_of(place.partition) != topic or last.node != event.node or not created < last.index < asked[0]:
                 continue
             if self.state.may_be_migrating(event.node):
                 self.skip(STAYS_DELETED, NOT_OBSERVED)
@@ -191,57 +208,53 @@ class OffsetDeletions(BaseChecker):
 
     @handles()
     def _on_operation(self, event: OffsetOperation) -> None:
-        group, process, is_deletion = event.key, event.process, not isinstance(event, ev.OffsetFetch)
         if event.type == INVOKE:
-            deletions = self._deletions.get(group, {}).values()
-            self._open[process] = _Open(event, [one for some in deletions for one in some if one.is_committed])
-            if is_deletion:
-                self._requests.setdefault(group, []).append(event)
-            return
-        begun = self._open.pop(process, None)
-        if begun is None:
-            return
-        if is_deletion:
-            self._requests[group].remove(begun.invocation)
-            self._unanswered.setdefault(group, []).append((begun.invocation, event.open_attempts))
-        if event.type == OK and is_deletion:
+            self._on_invocation(event)
+        elif (begun := self._open.pop(event.process, None)) is not None:
+            if not isinstance(event, ev.OffsetFetch):
+                self._on_deletion_ended(begun.invocation, event)
+            elif event.type == OK and event.key in self._deletions and event.coordinator_epoch >= 0:
+                for partition, offset in event.offsets_in(KAFKA).items():
+                    self._check_fetch(_Place(event.key, partition), offset, begun, event)
+
+    def _on_invocation(self, event: OffsetOperation) -> None:
+        deletions = chain.from_iterable(self._deletions.get(event.key, {}).values())
+        self._open[event.process] = _Open(event, [deletion for deletion in deletions if deletion.is_committed])
+        if not isinstance(event, ev.OffsetFetch):
+            self._requests.setdefault(event.key, []).append(event)
+
+    def _on_deletion_ended(self, invocation: OffsetOperation, event: OffsetOperation) -> None:
+        group = event.key
+        self._requests[group].remove(invocation)
+        self._unanswered.setdefault(group, []).append((invocation, event.open_attempts))
+        if event.type == OK:
             for place in self._commits:
-                if place[0] == group and deletes(begun.invocation, place[1]):
-                    self._add(place, _Deletion(begun.invocation.index, event, event.coordinator_epoch))
-        elif (
-            isinstance(event, ev.OffsetFetch)
-            and event.type == OK
-            and group in self._deletions
-            and event.coordinator_epoch >= 0
-        ):
-            for partition, offset in event.offsets_in(KAFKA).items():
-                self._check_fetch((group, partition), offset, begun, event)
+                if place.group == group and deletes(invocation, place.partition):
+                    self._add(place, _Deletion(invocation.index, event, event.coordinator_epoch))
 
     def _check_fetch(self, place: _Place, offset: int, begun: _Open, event: ev.OffsetFetch) -> None:
         self.compared(STAYS_DELETED)
         commits = [
             commit
             for commit in self._commits.get(place, ())
-            if commit.offsets[place[1]] == offset and commit.coordinator_epoch <= event.coordinator_epoch
+            if commit.offsets[place.partition] == offset and commit.coordinator_epoch <= event.coordinator_epoch
         ]
         if not commits:
             return
-        for deletion in self._deletions[place[0]].get(place[1], ()):
-            if all(
-                commit.index < deletion.since and commit.coordinator_epoch <= deletion.epoch for commit in commits
-            ) and self._is_visible(deletion, commits[-1].partition, begun, event):
+        for deletion in self._deletions[place.group].get(place.partition, ()):
+            if all(map(deletion.covers, commits)) and self._is_visible(deletion, commits[-1].partition, begun, event):
                 if deletion.topic_id and self._refusals.get((deletion.event.node, place), -1) >= deletion.since:
                     self.withdraw(STAYS_DELETED, DELETED_TOPIC)
                     continue
                 self.report(
                     STAYS_DELETED,
                     f"At {seconds(event.time_us)} the coordinator of epoch {event.coordinator_epoch} returned "
-                    f"offset {offset} of {place[1]} for group {place[0]}. It was committed at "
+                    f"offset {offset} of {place.partition} for group {place.group}. It was committed at "
                     f"{seconds(commits[-1].time_us)} and deleted by {seconds(deletion.event.time_us)} "
                     f"({deletion.event.f})",
                     event,
                     (commits[-1].index, deletion.event.index),
-                    details=Details(keys=(place[1],)),
+                    details=Details(keys=(place.partition,)),
                 )
                 return
 

@@ -17,6 +17,7 @@ a voter.
 """
 
 from types import MappingProxyType
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -57,6 +58,13 @@ MONOTONIC_EPOCH = Rule(
 )
 
 
+class _Wipe(NamedTuple):
+    """The loss of a node's disk: the highest epoch whose vote it has erased, and the index of its event."""
+
+    epoch: int
+    event: int
+
+
 class RaftElections(BaseChecker):
     """Takes constant time for each event."""
 
@@ -74,31 +82,30 @@ class RaftElections(BaseChecker):
         #: such
         self._leaders: dict[int, tuple[int, int]] = {}
         self._named: dict[int, tuple[int, int]] = {}
-        #: (voter, epoch) -> (candidate, event index), for its first vote and for its last change of candidate
-        self._votes: dict[tuple[int, int], tuple[int, int]] = {}
-        self._last_votes: dict[tuple[int, int], tuple[int, int]] = {}
-        #: node -> (epoch, event)
-        self._epochs: dict[int, tuple[int, int]] = {}
-        #: node -> (the highest epoch whose vote a wiped disk erased, event index)
-        self._wiped: dict[int, tuple[int, int]] = {}
+        #: (voter, epoch) -> its first vote, and its last change of candidate
+        self._votes: dict[tuple[int, int], ev.RaftVoteGranted] = {}
+        self._last_votes: dict[tuple[int, int], ev.RaftVoteGranted] = {}
+        #: By node.
+        self._last_states: dict[int, ev.RaftState] = {}
+        self._wiped: dict[int, _Wipe] = {}
 
     # --- epochs and leaders -----------------------------------------------------------------------------------------
 
     @handles()
     def _on_state(self, event: ev.RaftState) -> None:
         node, epoch = event.node, event.leader_epoch
-        known = self._epochs.get(node)
+        known = self._last_states.get(node)
         if known is not None or node not in self._wiped:  # The first check after a wipe is counted as skipped.
             self.compared(MONOTONIC_EPOCH)
-        if known is not None and epoch < known[0]:
+        if known is not None and epoch < known.leader_epoch:
             self.report(
                 MONOTONIC_EPOCH,
                 f"At {seconds(event.time_us)} node {node} entered state {event.state} in epoch {epoch}, after it had "
-                f"been in epoch {known[0]} (event {known[1]}). An epoch must be synced before it is used.",
+                f"been in epoch {known.leader_epoch} (event {known.index}). An epoch must be synced before it is used.",
                 event,
-                (known[1],),
+                (known.index,),
             )
-        self._epochs[node] = (epoch, event.index)
+        self._last_states[node] = event
         if event.state == "leader":
             self._on_leader(event, node, epoch)
         if event.leader is not None:
@@ -106,73 +113,74 @@ class RaftElections(BaseChecker):
 
     def _on_leader(self, event: Event, node: int, epoch: int) -> None:
         self.compared(ELECTION_SAFETY)
-        first = self._leaders.setdefault(epoch, (node, event.index))
-        if first[0] == node:
+        first, index = self._leaders.setdefault(epoch, (node, event.index))
+        if first == node:
             return
         message = (
-            f"At {seconds(event.time_us)} voter {node} became leader of epoch {epoch}, which voter {first[0]} leads "
-            f"already (event {first[1]}). An epoch must have at most one leader."
+            f"At {seconds(event.time_us)} voter {node} became leader of epoch {epoch}, which voter {first} leads "
+            f"already (event {index}). An epoch must have at most one leader."
         )
-        self._report_second_leader(ELECTION_SAFETY, message, event, epoch, first)
+        self._report_second_leader(ELECTION_SAFETY, message, event, epoch, first, index)
 
     def _on_named(self, event: Event, node: int, leader: int, epoch: int) -> None:
         self.compared(SINGLE_LEADER)
-        first = self._named.setdefault(epoch, (leader, event.index))
-        if first[0] == leader:
+        first, index = self._named.setdefault(epoch, (leader, event.index))
+        if first == leader:
             return
         message = (
-            f"At {seconds(event.time_us)} node {node} named {leader} as the leader of epoch {epoch}, but {first[0]} "
-            f"was named before (event {first[1]}). All nodes must agree on the leader of an epoch."
+            f"At {seconds(event.time_us)} node {node} named {leader} as the leader of epoch {epoch}, but {first} "
+            f"was named before (event {index}). All nodes must agree on the leader of an epoch."
         )
-        self._report_second_leader(SINGLE_LEADER, message, event, epoch, first)
+        self._report_second_leader(SINGLE_LEADER, message, event, epoch, first, index)
 
-    def _report_second_leader(self, rule: Rule, message: str, event: Event, epoch: int, first: tuple[int, int]) -> None:
-        leader, index = first
+    def _report_second_leader(self, rule: Rule, message: str, event: Event, epoch: int, first: int, index: int) -> None:
+        """Report a leader beside the first of its epoch, which the event with this index has shown."""
         voters = self.state.voters.known
-        votes = [voter for voter in voters if self._votes.get((voter, epoch), (None, 0))[0] == leader]
-        forgot = [voter for voter in votes if self._has_forgotten(voter, epoch, self._votes[voter, epoch][1])]
-        if forgot and majority_can_forget(len(votes) - len(forgot), len(voters)):
-            why = (
-                f"The disks of {forgot}, which had voted for {leader}, were wiped, and too few voters still remembered"
-            )
-            wipes = tuple(self._wiped[voter][1] for voter in forgot)
+        votes = [self._votes[voter, epoch] for voter in voters if (voter, epoch) in self._votes]
+        for_first = [vote for vote in votes if vote.candidate == first]
+        forgot = [vote.node for vote in for_first if self._is_forgotten(vote)]
+        if forgot and majority_can_forget(len(for_first) - len(forgot), len(voters)):
+            why = f"The disks of {forgot}, which had voted for {first}, were wiped, and too few voters still remembered"
+            wipes = tuple(self._wiped[voter].event for voter in forgot)
             self.report(rule, message, event, (index,), cause=Cause(causes.WIPED_DISK, f"{why} their vote", wipes))
         else:
-            granted = [self._votes[(voter, epoch)][1] for voter in voters if (voter, epoch) in self._votes]
-            self.report(rule, message, event, (index, *granted))
+            self.report(rule, message, event, (index, *(vote.index for vote in votes)))
 
     # --- votes ------------------------------------------------------------------------------------------------------
 
     @handles()
     def _on_vote(self, event: ev.RaftVoteGranted) -> None:
         node, epoch, candidate = event.node, event.leader_epoch, event.candidate
-        self._votes.setdefault((node, epoch), (candidate, event.index))
-        last = self._last_votes.setdefault((node, epoch), (candidate, event.index))
+        self._votes.setdefault((node, epoch), event)
+        last = self._last_votes.setdefault((node, epoch), event)
         self.compared(VOTE_ONCE)
-        if last[0] == candidate:
+        if last.candidate == candidate:
             return
-        self._last_votes[(node, epoch)] = (candidate, event.index)
+        self._last_votes[(node, epoch)] = event
         message = (
             f"At {seconds(event.time_us)} voter {node} granted candidate {candidate} its vote of epoch {epoch}, which "
-            f"it had given to candidate {last[0]} (event {last[1]}). A voter must sync its vote before it responds, "
-            "and vote only once in an epoch."
+            f"it had given to candidate {last.candidate} (event {last.index}). A voter must sync its vote "
+            "before it responds, and vote only once in an epoch."
         )
         cause = NO_CAUSE
-        if self._has_forgotten(node, epoch, last[1]):
-            cause = Cause(causes.WIPED_DISK, "Its disk was wiped in between", (self._wiped[node][1],))
-        self.report(VOTE_ONCE, message, event, (last[1],), cause=cause)
+        if self._is_forgotten(last):
+            cause = Cause(causes.WIPED_DISK, "Its disk was wiped in between", (self._wiped[node].event,))
+        self.report(VOTE_ONCE, message, event, (last.index,), cause=cause)
 
-    def _has_forgotten(self, voter: int, epoch: int, vote: int) -> bool:
-        """Return whether the node's disk was wiped after its vote (an event index), and it is still a voter."""
-        if self.state.voters.can_change or voter not in self._wiped:
+    def _is_forgotten(self, vote: ev.RaftVoteGranted) -> bool:
+        """Return whether the node's disk was wiped after its vote, and it is still a voter."""
+        wipe = self._wiped.get(vote.node)
+        if wipe is None or self.state.voters.can_change:
             return False
-        highest, wiped = self._wiped[voter]
-        return epoch <= highest and wiped > vote
+        return vote.leader_epoch <= wipe.epoch and wipe.event > vote.index
 
     @handles()
     def _on_disk_lost(self, event: ev.DiskLost) -> None:
         if event.key == QUORUM_STATE and event.wiped:
-            epoch, _ = self._epochs.pop(event.node, (-1, 0))
+            last = self._last_states.pop(event.node, None)
+            epoch = -1 if last is None else last.leader_epoch
             if epoch > 0:
                 self.skip(MONOTONIC_EPOCH, causes.WIPED_DISK)
-            self._wiped[event.node] = (max(epoch, self._wiped.get(event.node, (-1, 0))[0]), event.index)
+            if event.node in self._wiped:
+                epoch = max(epoch, self._wiped[event.node].epoch)
+            self._wiped[event.node] = _Wipe(epoch, event.index)

@@ -75,7 +75,8 @@ class AskedOperations:
         )
 
     def _why(self, purpose: str) -> str:
-        for error, number in self._errors[purpose].most_common(1):
+        if self._errors[purpose]:
+            [(error, number)] = self._errors[purpose].most_common(1)
             return f" ({count(number, 'failure')} with {error})"
         return " (it read no input)" if purpose == PIPELINE else ""
 

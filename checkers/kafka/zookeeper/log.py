@@ -14,6 +14,7 @@ Examples of violations:
 majority can then form without the lost transactions or epoch, and only in the epochs that existed then.
 """
 
+from dataclasses import dataclass
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -63,6 +64,19 @@ NO_ILLEGAL_STATE = Rule(
 
 LOG_FILE = "zookeeper-log"
 _EPOCH_FILES = ("zookeeper-accepted-epoch", "zookeeper-current-epoch")
+
+
+@dataclass(slots=True)
+class _Logged:
+    """The transaction that a zxid names.
+
+    previous: the zxid before it; None if a snapshot hides that.
+    event: the index of the event that showed it.
+    """
+
+    digest: str
+    previous: int | None
+    event: int
 
 
 class _Log:
@@ -118,15 +132,15 @@ class ZooKeeperLog(BaseChecker):
         #: epoch -> (leader, event)
         self._leaders: dict[int, tuple[int, int]] = {}
         self._newest_epoch = 0
-        #: node -> ((current epoch, accepted epoch), event)
-        self._epochs: dict[int, tuple[tuple[int, int], int]] = {}
+        #: node -> its last report of its epochs
+        self._epochs: dict[int, ev.ZkState] = {}
         #: node -> (the last epoch in which it led or followed, event)
         self._established: dict[int, tuple[int, int]] = {}
-        #: zxid -> (digest, the zxid before it or None where unknown, event)
-        self._logged: dict[int, tuple[str, int | None, int]] = {}
-        #: zxid -> (digest of the tree, node, event)
-        self._applied: dict[int, tuple[str, int, int]] = {}
-        self._last_applied: dict[int, tuple[int, int]] = {}
+        #: By zxid.
+        self._logged: dict[int, _Logged] = {}
+        self._first_applied: dict[int, ev.ZkApply] = {}
+        #: By node.
+        self._last_applied: dict[int, ev.ZkApply] = {}
         #: zxid -> (index of the event that showed it to be committed, a description of that event)
         self._committed: dict[int, tuple[int, str]] = {}
         #: (the index of a wipe that left too few copies, the newest epoch that any server had accepted by then)
@@ -153,35 +167,33 @@ class ZooKeeperLog(BaseChecker):
 
     @handles()
     def _on_state(self, event: ev.ZkState) -> None:
-        node = event.node
-        now = (event.current_epoch, event.accepted_epoch)
-        before = self._epochs.get(node)
-        if before is not None:
-            self.compared(MONOTONIC_EPOCH)
-        if before is not None and (now[0] < before[0][0] or now[1] < before[0][1]):
-            self.report(
-                MONOTONIC_EPOCH,
-                f"At {seconds(event.time_us)} server {node} is in epoch {now[0]} and has accepted {now[1]}, after it "
-                f"was in {before[0][0]} and had accepted {before[0][1]} (event {before[1]}). Both epochs must be "
-                "synced before they are used.",
-                event,
-                (before[1],),
-            )
-        self._epochs[node] = (now, event.index)
-        self._accepted_epoch = max(self._accepted_epoch, *now)
+        if event.node in self._epochs:
+            self._check_epochs(self._epochs[event.node], event)
+        self._epochs[event.node] = event
+        self._accepted_epoch = max(self._accepted_epoch, event.current_epoch, event.accepted_epoch)
         if event.state != "looking":
-            self._established[node] = (now[0], event.index)
-            self._on_established(event, event.leader or 0, now[0])
+            self._established[event.node] = (event.current_epoch, event.index)
+            self._on_established(event, event.leader or 0, event.current_epoch)
+
+    def _check_epochs(self, before: ev.ZkState, now: ev.ZkState) -> None:
+        self.compared(MONOTONIC_EPOCH)
+        if now.current_epoch < before.current_epoch or now.accepted_epoch < before.accepted_epoch:
+            message = (
+                f"At {seconds(now.time_us)} server {now.node} is in epoch {now.current_epoch} and has accepted "
+                f"{now.accepted_epoch}, after it was in {before.current_epoch} and had accepted "
+                f"{before.accepted_epoch} (event {before.index}). Both epochs must be synced before they are used."
+            )
+            self.report(MONOTONIC_EPOCH, message, now, (before.index,))
 
     def _on_established(self, event: ev.ZkState, leader: int, epoch: int) -> None:
-        first = self._leaders.setdefault(epoch, (leader, event.index))
+        first, index = self._leaders.setdefault(epoch, (leader, event.index))
         self.compared(ONE_LEADER)
-        if first[0] != leader:
+        if first != leader:
             message = (
                 f"At {seconds(event.time_us)} server {event.node} named {leader} as the leader of epoch {epoch}, "
-                f"which server {first[0]} leads (event {first[1]}). An epoch must have at most one leader."
+                f"which server {first} leads (event {index}). An epoch must have at most one leader."
             )
-            self._report_with_cause(ONE_LEADER, epoch, message, event, (first[1],))
+            self._report_with_cause(ONE_LEADER, epoch, message, event, (index,))
         elif event.state == "leading":
             self._on_leading(event, event.node, epoch)
 
@@ -195,11 +207,11 @@ class ZooKeeperLog(BaseChecker):
             log.truncate(base)
         self.compared(LOG_MATCHING, len(event.entries))
         for zxid, digest, kind, _, _ in event.entries:
-            before = entries[-1][0] if entries else None if log.base_zxid else log.base_zxid
+            before = None if log.base_zxid and not entries else log.last_zxid()
             known = self._logged.get(zxid)
             if known is None:
-                self._logged[zxid] = (digest, before, event.index)
-            elif known[0] != digest or known[1] != before or before is None:
+                self._logged[zxid] = _Logged(digest, before, event.index)
+            elif known.digest != digest or known.previous != before or before is None:
                 self._match(event, event.node, zxid, digest, kind, before)
             entries.append((zxid, digest))
 
@@ -209,20 +221,20 @@ class ZooKeeperLog(BaseChecker):
 
     def _match(self, event: Event, node: int, zxid: int, digest: str, kind: str, before: int | None) -> None:
         known = self._logged[zxid]
-        if known[0] != digest:
+        if known.digest != digest:
             message = (
                 f"At {seconds(event.time_us)} server {node} logged a transaction ({kind}) as zxid {zxid:#x}. A "
-                f"different transaction was logged with that zxid before (event {known[2]})."
+                f"different transaction was logged with that zxid before (event {known.event})."
             )
-            self._report_with_cause(LOG_MATCHING, zxid >> 32, message, event, (known[2],))
-        elif before is not None and known[1] is not None and before != known[1]:
+            self._report_with_cause(LOG_MATCHING, _epoch_of(zxid), message, event, (known.event,))
+        elif before is not None and known.previous is not None and before != known.previous:
             message = (
                 f"At {seconds(event.time_us)} server {node} logged zxid {zxid:#x} after {before:#x}, but in another "
-                f"log it follows {known[1]:#x} (event {known[2]}). All logs must have the same order."
+                f"log it follows {known.previous:#x} (event {known.event}). All logs must have the same order."
             )
-            self._report_with_cause(LOG_MATCHING, zxid >> 32, message, event, (known[2],))
-        elif known[1] is None:
-            self._logged[zxid] = (digest, before, event.index)
+            self._report_with_cause(LOG_MATCHING, _epoch_of(zxid), message, event, (known.event,))
+        elif known.previous is None:
+            self._logged[zxid] = _Logged(digest, before, event.index)
 
     @handles()
     def _on_snapshot(self, event: ev.ZkSnapshot) -> None:
@@ -248,7 +260,7 @@ class ZooKeeperLog(BaseChecker):
             self._established.pop(node, None)
             if known is not None:
                 self.skip(MONOTONIC_EPOCH, causes.WIPED_DISK)
-                others = [epochs for epochs, _ in self._epochs.values() if epochs[1] >= known[0][1]]
+                others = [other for other in self._epochs.values() if other.accepted_epoch >= known.accepted_epoch]
                 self._note_forgotten(event, len(others))
 
     def _check_kept(self, event: Event, node: int, kept: int) -> None:
@@ -289,55 +301,61 @@ class ZooKeeperLog(BaseChecker):
         zxid, digest = event.zxid, event.digest
         last = self._last_applied.get(node)
         self.compared(TOTAL_ORDER)
-        if last is not None and zxid <= last[0]:
+        if last is not None and zxid <= last.zxid:
             self.report(
                 TOTAL_ORDER,
-                f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x} after {last[0]:#x} (event "
-                f"{last[1]}). Transactions must be applied in zxid order.",
+                f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x} after {last.zxid:#x} (event "
+                f"{last.index}). Transactions must be applied in zxid order.",
                 event,
-                (last[1],),
+                (last.index,),
             )
-        self._last_applied[node] = (zxid, event.index)
-        known = self._applied.get(zxid)
-        if known is None:
-            self._applied[zxid] = (digest, node, event.index)
-        elif known[0] != digest:
+        self._last_applied[node] = event
+        first = self._first_applied.setdefault(zxid, event)
+        if first.digest != digest:
             self.report(
                 TOTAL_ORDER,
                 f"At {seconds(event.time_us)} the tree of server {node} after zxid {zxid:#x} differs from that of "
-                f"server {known[1]} (event {known[2]}). The same transactions must give the same tree.",
+                f"server {first.node} (event {first.index}). The same transactions must give the same tree.",
                 event,
-                (known[2],),
+                (first.index,),
             )
         if zxid not in self._committed:
             self._commit(event, node, zxid)
 
     def _commit(self, event: Event, node: int, zxid: int) -> None:
         self.compared(DURABLE)
-        if zxid >> 32 < self._newest_epoch and zxid > self._log(self._leaders[self._newest_epoch][0]).base_zxid:
-            leader, index = self._leaders[self._newest_epoch]
+        if _epoch_of(zxid) < self._newest_epoch:
+            self._check_late_commit(event, node, zxid)
+        self._committed[zxid] = (event.index, f"server {node} had applied it")
+
+    def _check_late_commit(self, event: Event, node: int, zxid: int) -> None:
+        """The newest leader's whole log counts as committed. So it lacked this zxid, unless its snapshot covers it."""
+        leader, index = self._leaders[self._newest_epoch]
+        if zxid > self._log(leader).base_zxid:
             message = (
                 f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x}, which server {leader} did not have "
                 f"when it became leader of epoch {self._newest_epoch} (event {index}). Every later leader must have "
                 "all committed transactions."
             )
-            self._report_with_cause(DURABLE, zxid >> 32, message, event, (index,))
-        self._committed[zxid] = (event.index, f"server {node} had applied it")
+            self._report_with_cause(DURABLE, _epoch_of(zxid), message, event, (index,))
 
     def _on_leading(self, event: Event, node: int, epoch: int) -> None:
         log = self._log(node)
         held = dict(log.entries)
         self.compared(DURABLE)
-        lacking = [zxid for zxid in self._committed if zxid > log.base_zxid and zxid not in held and zxid >> 32 < epoch]
+        lacking = [
+            zxid for zxid in self._committed if zxid > log.base_zxid and zxid not in held and _epoch_of(zxid) < epoch
+        ]
         # The first transaction that a wipe explains must not hide the first one that none explains.
-        for zxid in {self._cause(zxid >> 32).reason: zxid for zxid in reversed(lacking)}.values():
+        first_by_reason = {self._cause(_epoch_of(zxid)).reason: zxid for zxid in reversed(lacking)}
+        for zxid in first_by_reason.values():
             index, words = self._committed[zxid]
             message = (
                 f"At {seconds(event.time_us)} server {node} became leader of epoch {epoch} with a log that ends "
                 f"at zxid {log.last_zxid():#x} and lacks {zxid:#x}, although {words} (event {index}). Every later "
                 "leader must have all committed transactions."
             )
-            self._report_with_cause(DURABLE, zxid >> 32, message, event, (index,))
+            self._report_with_cause(DURABLE, _epoch_of(zxid), message, event, (index,))
         for zxid in held:
             if zxid not in self._committed:
                 self._committed[zxid] = (event.index, f"server {node} had it when it became leader of epoch {epoch}")
@@ -350,3 +368,8 @@ class ZooKeeperLog(BaseChecker):
 
     def _report_with_cause(self, rule: Rule, epoch: int, message: str, event: Event, others: tuple[int, ...]) -> None:
         self.report(rule, message, event, others, cause=self._cause(epoch))
+
+
+def _epoch_of(zxid: int) -> int:
+    """The upper half of a zxid is its epoch, and the lower half a counter."""
+    return zxid >> 32

@@ -13,6 +13,7 @@ Examples of violations:
 
 from collections import defaultdict
 from types import MappingProxyType
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -58,11 +59,21 @@ WATCH_BEFORE_DATA = Rule(
 _WRITES = frozenset({"Create", "Delete", "SetData", "SetAcl", "Multi"})
 
 
+class _Watch(NamedTuple):
+    """A watch, with the index of the event that set it.
+
+    zxid: the last change that the client saw there; None if the znode did not exist.
+    """
+
+    zxid: int | None
+    event: int
+
+
 class _Session:
     """The state that the client of one session has seen.
 
     logged: (zxid, request, event index) of its last write that took effect.
-    data, child: its watches, as path -> (the zxid seen there, or None if the znode did not exist; event index).
+    data, child: its watches, by path.
     """
 
     __slots__ = ("child", "data", "event", "logged", "xid", "zxid")
@@ -72,8 +83,8 @@ class _Session:
         self.xid = self.zxid = 0
         self.event = -1
         self.logged = (0, 0, -1)
-        self.data: dict[str | None, tuple[int | None, int]] = {}
-        self.child: dict[str | None, tuple[int | None, int]] = {}
+        self.data: dict[str | None, _Watch] = {}
+        self.child: dict[str | None, _Watch] = {}
 
 
 class ZooKeeperSessions(BaseChecker):
@@ -95,8 +106,8 @@ class ZooKeeperSessions(BaseChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._sessions: dict[int, _Session] = defaultdict(_Session)
-        #: session -> (zxid of its end, event)
-        self._closed: dict[int, tuple[int, int]] = {}
+        #: session -> the first report of its end
+        self._closed: dict[int, ev.ZkSession] = {}
 
     @property
     def is_applicable(self) -> bool:
@@ -120,7 +131,7 @@ class ZooKeeperSessions(BaseChecker):
     def _on_session(self, event: ev.ZkSession) -> None:
         if event.what != "closed":
             return
-        self._closed.setdefault(event.session, (event.zxid, event.index))
+        self._closed.setdefault(event.session, event)
         self.compared(EPHEMERALS_GONE)
         if event.left:
             self.report(
@@ -196,22 +207,22 @@ class ZooKeeperSessions(BaseChecker):
     def _check_closed_sessions(self, event: ev.ZkAnswered) -> None:
         self.compared(EPHEMERALS_GONE)
         closed = self._closed.get(event.owner)
-        if closed is not None and event.zxid >= closed[0]:
+        if closed is not None and event.zxid >= closed.zxid:
             self.report(
                 EPHEMERALS_GONE,
                 f"At {seconds(event.time_us)} a response at zxid {event.zxid:#x} showed {event.path}, an ephemeral "
-                f"znode of session {event.owner}, which was closed at {closed[0]:#x} (event {closed[1]}).",
+                f"znode of session {event.owner}, which was closed at {closed.zxid:#x} (event {closed.index}).",
                 event,
-                (closed[1],),
+                (closed.index,),
             )
         own = self._closed.get(event.session)
-        if own is not None and event.error is None and event.operation in _WRITES and event.zxid > own[0]:
+        if own is not None and event.error is None and event.operation in _WRITES and event.zxid > own.zxid:
             self.report(
                 EPHEMERALS_GONE,
                 f"At {seconds(event.time_us)} session {event.session} wrote {event.path} at zxid {event.zxid:#x}, "
-                f"after it was closed at {own[0]:#x} (event {own[1]}).",
+                f"after it was closed at {own.zxid:#x} (event {own.index}).",
                 event,
-                (own[1],),
+                (own.index,),
             )
 
     # --- watches ------------------------------------------------------------------------------------------------------
@@ -222,9 +233,10 @@ class ZooKeeperSessions(BaseChecker):
             zxid = event.pzxid if is_of_children else event.mzxid
             if zxid is None:
                 raise ValueError("the response has no stat")
-            (session.child if is_of_children else session.data)[event.path] = (zxid, event.index)
+            watches = session.child if is_of_children else session.data
+            watches[event.path] = _Watch(zxid, event.index)
         elif event.error == "NONODE" and event.operation == "Exists":
-            session.data[event.path] = (None, event.index)
+            session.data[event.path] = _Watch(None, event.index)
 
     @handles()
     def _on_watch(self, event: ev.ZkWatch) -> None:
@@ -237,12 +249,12 @@ class ZooKeeperSessions(BaseChecker):
     def _check_watches(self, event: ev.ZkAnswered, session: _Session) -> None:
         self.compared(WATCH_BEFORE_DATA)
         watched = session.data.get(event.path)
-        if watched is not None and _shows_change(event, watched[0], event.mzxid):
-            self._report_missed_watch(event, watched[1], "data")
+        if watched is not None and _shows_change(event, watched.zxid, event.mzxid):
+            self._report_missed_watch(event, watched.event, "data")
             del session.data[event.path]
         watched_list = session.child.get(event.path)
-        if watched_list is not None and _shows_change(event, watched_list[0], event.pzxid):
-            self._report_missed_watch(event, watched_list[1], "list of children")
+        if watched_list is not None and _shows_change(event, watched_list.zxid, event.pzxid):
+            self._report_missed_watch(event, watched_list.event, "list of children")
             del session.child[event.path]
 
     def _report_missed_watch(self, event: ev.ZkAnswered, watch_index: int, what: str) -> None:

@@ -20,10 +20,12 @@ from fencepost.checkers.linearizability.operation import Operation, PartOutcome,
 from fencepost.histories.notation import literal
 
 NAME = "set elements"
+_MOST_NAMED = 8
 
 
 def decide(operations: Iterable[Operation], initial: tuple[Any, ...], spend: Spend) -> PartOutcome | None:
     """Check the operations of a set that starts with the elements `initial`."""
+    # An initial element has None for its add.
     adds: dict[Any, Operation | None] = dict.fromkeys(initial)
     removes: dict[Any, Operation] = {}
     lookups: dict[Any, list[Operation]] = {}
@@ -56,6 +58,7 @@ def _all_together(
     reads: list[Operation],
     spend: Spend,
 ) -> PartOutcome | None:
+    """Check a set that only grows. `groups` alternates between adds and the equal reads that first have them."""
     reads.sort(key=lambda read: (len(read.result), read.call))
     groups: list[list[Operation]] = []
     seen = {element: None for element, add in adds.items() if add is None}
@@ -65,13 +68,11 @@ def _all_together(
         held = dict.fromkeys(read.result)
         if len(held) != len(read.result):
             return _invalid(f"{read.words()} holds an element twice", read)
-        missing = next((element for element in seen if element not in held), None)
-        if missing is not None:
-            return _missing(missing, before, read)
+        if missing := [element for element in seen if element not in held]:
+            return _missing(missing[0], before, read)
         new = [element for element in read.result if element not in seen]
-        unknown = next((element for element in new if element not in adds), None)
-        if unknown is not None:
-            return _invalid(f"{read.words()} holds {literal(unknown)}, which was never added", read)
+        if unknown := [element for element in new if element not in adds]:
+            return _invalid(f"{read.words()} holds {literal(unknown[0])}, which was never added", read)
         if new or not groups:
             groups += [[add for element in new if (add := adds[element]) is not None], []]
             seen = held
@@ -96,18 +97,14 @@ def _missing(element: Any, before: Operation | None, read: Operation) -> PartOut
 
 
 def _out_of_time(earlier: Operation, later: Operation) -> PartOutcome:
-    if earlier.f == "add":
-        why = (
-            f"the read lacks {literal(earlier.argument)}"
-            if later.f == "read"
-            else "a read holds the second element without the first"
-        )
+    if earlier.f == "add" and later.f == "read":
+        why = f"the read lacks {literal(earlier.argument)}"
+    elif earlier.f == "add":
+        why = "a read holds the second element without the first"
+    elif later.f == "add":
+        why = f"the read holds {literal(later.argument)}"
     else:
-        why = (
-            f"the read holds {literal(later.argument)}"
-            if later.f == "add"
-            else "the later read lacks an earlier element"
-        )
+        why = "the later read lacks an earlier element"
     return _invalid(
         f"{earlier.words()} returned at {earlier.ret}, before {later.words()} was called at {later.call}; but {why}",
         earlier,
@@ -128,14 +125,15 @@ def _one_by_one(
         add, remove = adds.get(element), removes.get(element)
         present = [lookup for lookup in lookups.get(element, ()) if lookup.result is True]
         absent = [lookup for lookup in lookups.get(element, ()) if lookup.result is not True]
-        there = element in adds and add is None
-        if not any(_possible(there, kept, gone, present, absent) for kept, gone in _choices(add, remove)):
+        is_initial = element in adds and add is None
+        if not any(_possible(is_initial, kept, gone, present, absent) for kept, gone in _choices(add, remove)):
             related = [*present, *absent, *(operation for operation in (add, remove) if operation is not None)]
             related.sort(key=lambda operation: operation.call)
             return _invalid(
                 f"no order of the operations on {literal(element)} explains their results: "
                 + ", ".join(
-                    f"{operation.words()} from {operation.call} to {operation.ret}" for operation in related[:8]
+                    f"{operation.words()} from {operation.call} to {operation.ret}"
+                    for operation in related[:_MOST_NAMED]
                 ),
                 *related,
             )
@@ -150,7 +148,7 @@ def _choices(add: Operation | None, remove: Operation | None) -> list[tuple[Oper
 
 
 def _possible(
-    there: bool,
+    is_initial: bool,
     add: Operation | None,
     remove: Operation | None,
     present: Sequence[Operation],
@@ -161,24 +159,27 @@ def _possible(
         remove is not None
         and remove.ret is not None
         and remove.result is None
-        and not there
-        and _possible(there, add, None, present, [*absent, remove])
+        and not is_initial
+        and _possible(is_initial, add, None, present, [*absent, remove])
     ):
         # The remove came first and removed nothing.
         return True
-    if not there and add is None:
+    if not is_initial and add is None:
         return remove is None and not present
-    first_call = -inf if add is None else add.call
-    first_return = -inf if add is None else min(_return(add), *(map(_return, present)), inf)
+    if add is None and remove is None:
+        return not absent
+    # The add takes effect after its call, and before it or any lookup that finds the element returns.
+    added_from = -inf if add is None else add.call
+    added_by = -inf if add is None else min(map(_return, (add, *present)))
     if remove is None:
-        last_call = max((absence.call for absence in absent), default=-inf)
-        return first_call <= first_return and last_call <= first_return if add is not None else not absent
-    added_by = min(first_return, _return(remove)) if add is not None else -inf
-    removed_from = max([remove.call, first_call, *(lookup.call for lookup in present)])
-    if first_call > added_by or removed_from > _return(remove):
+        return added_from <= added_by and all(absence.call <= added_by for absence in absent)
+    added_by = min(added_by, _return(remove))
+    removed_from = max([remove.call, added_from, *(lookup.call for lookup in present)])
+    if added_from > added_by or removed_from > _return(remove):
         return False
     if removed_from <= added_by:
-        return True
+        return True  # the element need be present only for an instant
+    # It was certainly present from `added_by` to `removed_from`, so no lookup that misses it may lie within that time.
     return all(absence.call <= added_by or _return(absence) >= removed_from for absence in absent)
 
 

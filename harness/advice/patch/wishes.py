@@ -130,14 +130,23 @@ def _of_size(change: Change, description: Description) -> Wish:
 
 
 def _of_nodes(change: Change, subject: Subject, given: Given) -> Iterator[Wish]:
-    name, description = change.name, given.description
+    """Yield the edits of the nodes' files, then what must be done by hand."""
+    name = change.name
     default = field_text(server_fields()[name], server_fields()[name].default)
-    of_files = {item.origin for group in description.groups for item in group.properties}
-    of_files |= {topic.origin for topic in description.topics if description.groups}
-    for group in description.groups:
+    for group in given.description.groups:
         present = {item.name: item for item in group.properties}.get(name)
-        if (group.is_broker or name in _OF_ALL_NODES) and _falls_short(present.value if present else default, change):
+        reads_it = group.is_broker or name in _OF_ALL_NODES
+        if reads_it and _falls_short(present.value if present else default, change):
             yield _placed(change, present, group.slot_for(name), group.origin)
+    yield from _outside_files(change, subject, given)
+
+
+def _outside_files(change: Change, subject: Subject, given: Given) -> Iterator[Wish]:
+    """Yield what no edit reaches: a value from an option or a running cluster, and nodes whose files are not given."""
+    name, description = change.name, given.description
+    of_files = {item.origin for group in description.groups for item in group.properties}
+    if description.groups:
+        of_files |= {topic.origin for topic in description.topics}
     how = "set it in the files of the nodes, and restart them"
     if name in _DYNAMIC:
         how = "use kafka-configs --alter --entity-type brokers --entity-default --add-config"

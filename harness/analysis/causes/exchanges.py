@@ -199,9 +199,8 @@ class Exchanges:
             yield Remark(UNUSUAL, f"{waited}, it had appended a {append.marker[0]} marker to {append.key}")
         elif response.sent_us - request.read_us > messages.LATE_US:
             yield Remark(CONTEXT, f"it had received the request at {seconds(request.read_us)}")
-        if error_of(response):
-            return
-        for partition in partitions[:1]:
+        if partitions and not error_of(response):
+            partition = partitions[0]
             start = past.last(sent, ev.FollowerStart, node=response.source, key=partition)
             if start is not None and start.index >= request.read_event:
                 words = f"it had become a follower of {partition} {at(start)}, in leader epoch {start.leader_epoch}"

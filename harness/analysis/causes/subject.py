@@ -71,6 +71,19 @@ def _has_replicas(past: Past, key: str) -> bool:
     return is_partition(key) and (bool(is_observed) or key in past.metadata.now.changed)
 
 
+def _keys_of_transactions(states: Sequence[ev.TxnStateWritten]) -> list[str]:
+    """Return their transactional ids, and the partitions of the last ones."""
+    partitions = [partition for state in states[-_LAST_STATES:] for partition in state.partitions]
+    return [state.key for state in states] + partitions
+
+
+def _involved_keys(past: Past, own: list[str], details: Details) -> list[str]:
+    involved = list(details.keys)
+    if own:  # otherwise a wrong row is about a node's metadata, whichever partition it names
+        involved += [name for name in details.row if _has_replicas(past, name)]
+    return involved + _coordinator_partitions(past, own + involved)
+
+
 def _coordinator_partitions(past: Past, keys: Sequence[str]) -> list[str]:
     """Return the partitions of internal topics that store the groups and transactional ids among these keys."""
     partitions = []
@@ -121,12 +134,8 @@ class Subject:
         own = self._own_keys(past, violation.get("key"), details)
         transactions = self._transaction_states(past, own, details)
         self.producers = {state.producer_id for state in transactions}
-        own += [state.key for state in transactions]
-        own += [partition for state in transactions[-_LAST_STATES:] for partition in state.partitions]
-        involved = list(details.keys)
-        if own:
-            involved += [name for name in details.row if _has_replicas(past, name)]
-        involved += _coordinator_partitions(past, [*own, *involved])
+        own += _keys_of_transactions(transactions)
+        involved = _involved_keys(past, own, details)
         self.keys = list(dict.fromkeys([*own, *involved]))
         self.further = set(involved).difference(own) if own else set()
         self.partitions = [key for key in self.keys if _has_replicas(past, key)]

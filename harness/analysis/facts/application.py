@@ -21,23 +21,26 @@ def handling(past: Past, partition: str, offset: int, before: int) -> Iterator[t
     its first delivery.
     before: the index of the first event that is left out.
     """
-    fetches = [
-        one
-        for one in past.all(ev.AppFetch, key=partition)
-        if one.index < before
-        and one.type == OK
-        and any(max(low, one.offset) <= offset < high for _, low, high in one.batches)
-    ]
-    for fetch in fetches[:1] + fetches[1:][-1:]:
-        yield fetch, [] if fetch is fetches[0] else [Remark(CONTEXT, f"this delivered offset {offset} again")]
+    answered = (fetch for fetch in past.all(ev.AppFetch, key=partition) if fetch.index < before and fetch.type == OK)
+    fetches = [fetch for fetch in answered if _delivers(fetch, offset)]
+    if fetches:
+        yield fetches[0], []
+    if len(fetches) > 1:
+        yield fetches[-1], [Remark(CONTEXT, f"this delivered offset {offset} again")]
     commits = (one for one in past.all(ev.AppCommit) if one.index < before and one.type in (OK, INFO))
     commit = next((one for one in commits if one.offsets.get(partition, -1) > offset), None)
     if commit is not None:
         yield commit, [_output_before(past, commit, fetches[0], offset)] if fetches else []
-    for start in past.later(fetches[0].index if fetches else -1, ev.AppFetchOffsets):
+    first_delivery = fetches[0].index if fetches else -1
+    for start in past.later(first_delivery, ev.AppFetchOffsets):
         if start.index < before and start.type in (OK, INFO) and partition in start.offsets:
             yield start, []
             return
+
+
+def _delivers(fetch: ev.AppFetch, offset: int) -> bool:
+    """A batch may begin below the fetch's offset. The consumer drops those records."""
+    return offset >= fetch.offset and any(base <= offset < end for _, base, end in fetch.batches)
 
 
 def _output_before(past: Past, commit: ev.AppCommit, fetch: ev.AppFetch, offset: int) -> Remark:

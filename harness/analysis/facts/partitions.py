@@ -80,7 +80,10 @@ def high_watermark(past: Past, event: ev.HighWatermark) -> Iterator[Remark]:
         return
     isr, own_isr, proposal = _committed(past, event.key, event.index).isr, list(event.isr or ()), _proposal(past, event)
     pending = f"the ISR that it had proposed {at(proposal)}" if proposal else "its own ISR"
-    for member in dict.fromkeys([*isr, *(event.maximal_isr or ()), *(proposal.isr if proposal else ())]):
+    members = [*isr, *(event.maximal_isr or ())]
+    if proposal:
+        members += proposal.isr
+    for member in dict.fromkeys(members):
         if missing := _missing_records(logs.of(member), own):
             where = f"the controller's ISR {list(isr)}" if member in isr else pending
             view = "" if member in own_isr else f"; the leader's own ISR was {own_isr}"

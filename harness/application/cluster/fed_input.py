@@ -89,8 +89,9 @@ def fed_request(feed: Feed, record_id: int, time_ms: int) -> FedRequest:
     endpoint, sample = feed.endpoint, _sample(feed, record_id, time_ms).text
     assert endpoint is not None
     headers = {name.title(): template.filled(record_id, time_ms, sample) for name, template in endpoint.headers}
-    for name in [name for name, value in headers.items() if not value.isprintable()]:
-        raise PayloadError(f"the header {name} would have a control character")
+    for name, value in headers.items():
+        if not value.isprintable():
+            raise PayloadError(f"the header {name} would have a control character")
     body = None
     if endpoint.has_body:
         is_form = headers.setdefault("Content-Type", "application/json").startswith("application/x-www-form-urlencoded")

@@ -144,8 +144,8 @@ class Writer:
             return number
         if brokers and not is_created:
             raise InputError(f"topic {topic}: it does not exist; add it to the cluster's topics")
-        for broker_id in brokers[:1]:
-            self._ask(broker_id, _METADATA, struct.pack(">i", 1) + _string(topic))
+        if brokers:
+            self._ask(brokers[0], _METADATA, struct.pack(">i", 1) + _string(topic))
         raise LookupError("it does not exist")
 
     def _produce(self, topic: str, index: int, records: list[ClientRecord]) -> None:
@@ -260,8 +260,10 @@ def without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
 
 
 def _records_of(execution: WireExecution, batch: RecordBatch) -> Iterator[tuple[int, ClientRecord]]:
+    if not batch.payload:
+        return
     left = {record.offset for record in batch.records}
-    for offset, one in enumerate(execution.records_of(batch.payload.name) if batch.payload else (), batch.base_offset):
+    for offset, one in enumerate(execution.records_of(batch.payload.name), batch.base_offset):
         if not batch.is_thinned or offset in left:
             yield offset, one
 

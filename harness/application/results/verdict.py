@@ -14,6 +14,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
@@ -121,7 +122,9 @@ class ApplicationResult:
             violations = list(map(without_records, data["violations"]))
             kept = data | {"application": {**data["application"], "output": [], "waits": []}, "violations": violations}
         try:
-            with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has, identity)) as writer:
+            with RunWriter(
+                store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has_identity, identity)
+            ) as writer:
                 writer.history(run.header, run.events)
                 files = self._course.files | {RECORDING: partial(write_recording, self.recording)}
                 if with_records:
@@ -157,7 +160,7 @@ class ApplicationResult:
         return words.replace("; --no-records leaves", "; records=False leaves")
 
 
-def _has(identity: str, directory: Path) -> bool:
+def _has_identity(identity: str, directory: Path) -> bool:
     try:
         return bool(read_json(directory / RESULTS)["application"]["identity"] == identity)
     except (FencepostError, KeyError, TypeError):
@@ -209,16 +212,7 @@ def check_application(
         "scenarios": [name for name, _ in course.scenarios],
         "missed_scenarios": missed,
         "faults": list(run.coverage.faults),
-        "notes": [
-            *execution.gateway.refusals(),
-            *(() if run else execution.gateway.denials.lines),
-            *execution.context.unused_settings.lines(),
-            *course.notes,
-            *idle_service_notes(execution, course),
-            *unaimed_notes(execution, course),
-            *process_notes(execution, course),
-            *(note for note in own.notes if note not in own.gaps),
-        ],
+        "notes": _notes(execution, course, run, own),
         "refusals": execution.gateway.refusals(),
         "checked": own.covered,
         "not_checked": own.not_covered,
@@ -242,6 +236,19 @@ def check_application(
     }
     data |= {"application": about, "run_directory": None, "replay": None, "unstored": None}
     return ApplicationResult(data, run, execution, course, lag)
+
+
+def _notes(execution: WireExecution, course: Course, run: RunResult, own: Result) -> list[str]:
+    """Return what qualifies the verdict. `own` is the result of the application's checker."""
+    notes = list(execution.gateway.refusals())
+    if run.verdict != "valid":
+        notes += execution.gateway.denials.lines
+    notes += execution.context.unused_settings.lines()
+    notes += course.notes
+    notes += idle_service_notes(execution, course)
+    notes += unaimed_notes(execution, course)
+    notes += process_notes(execution, course)
+    return notes + [note for note in own.notes if note not in own.gaps]
 
 
 def _traffic(events: Sequence[Event]) -> dict[str, int]:

@@ -394,7 +394,7 @@ def read_deployment(
         remark(f"--host {host}: clients in a container cannot reach that address; give --advertised-host too")
     if not deployment.dependencies:
         unfit = [one for one in schedules if one.name in SCENARIOS and SCENARIOS[one.name].hits_dependency]
-        for name in [one.name for one in unfit if not one.is_optional]:
+        if name := next((one.name for one in unfit if not one.is_optional), None):
             raise InputError(f"--schedule {name}: it needs a table [dependency.NAME] in fencepost.toml; add one")
         schedules = [one for one in schedules if one not in unfit]
     return schedules, deployment

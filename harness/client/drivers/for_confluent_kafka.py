@@ -97,11 +97,10 @@ class _Member:
     def __init__(self, job: Job, on_record: Callable[[Any, Any], None] = lambda *_: None) -> None:
         strategy = {"partition.assignment.strategy": "cooperative-sticky"} if job.is_cooperative else {}
         config = _config(job, {**job.consumer, **strategy, "enable.auto.offset.store": False})
-        for name in (
-            "request.timeout.ms",
-            *(_LEFT_TO_THE_BROKER if config.get("group.protocol") == "consumer" else ()),
-        ):
-            config.pop(name, None)
+        config.pop("request.timeout.ms", None)
+        if config.get("group.protocol") == "consumer":
+            for name in _LEFT_TO_THE_BROKER:
+                config.pop(name, None)
         self.records: list[Any] = []
         self._on_record = on_record
         self.consumer = Consumer(config)

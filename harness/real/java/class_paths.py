@@ -49,8 +49,8 @@ def _jars_named(class_path: str, name: str) -> list[Path]:
 
 def jar_of(class_path: str, name: str) -> Path:
     """Return the jar of a module, such as kafka-metadata. Raises InputError if there is none."""
-    for jar in _jars_named(class_path, name):
-        return jar
+    if jars := _jars_named(class_path, name):
+        return jars[0]
     raise InputError(f"this build of Kafka has no {name}-*.jar; build all of it")
 
 

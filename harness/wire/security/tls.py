@@ -107,10 +107,11 @@ class Authority:
         )
         for critical in (x509.BasicConstraints(is_authority, None), usage):
             builder = builder.add_extension(critical, critical=True)
+        purposes = [] if is_authority else [x509.ExtendedKeyUsage([x509.OID_SERVER_AUTH, x509.OID_CLIENT_AUTH])]
         for extension in (
             x509.SubjectKeyIdentifier.from_public_key(key.public_key()),
             x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()),
-            *([] if is_authority else [x509.ExtendedKeyUsage([x509.OID_SERVER_AUTH, x509.OID_CLIENT_AUTH])]),
+            *purposes,
             *extensions,
         ):
             builder = builder.add_extension(extension, critical=False)

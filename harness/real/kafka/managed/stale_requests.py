@@ -23,8 +23,10 @@ def send_stale_requests(cluster: KafkaCluster) -> None:
         return
     broker = cluster.brokers[0]
     port = BROKER_PORT if cluster.on_zookeeper else CONTROLLER_PORT
-    # In ZooKeeper mode, brokers send no heartbeats to the controller.
-    for request in (_alter_partition(broker), *(() if cluster.on_zookeeper else (_heartbeat(broker),))):
+    requests = [_alter_partition(broker)]
+    if not cluster.on_zookeeper:  # there, brokers send no heartbeats to the controller
+        requests.append(_heartbeat(broker))
+    for request in requests:
         try:
             with Connection(port, _TIMEOUT_S, cluster.host(controller).address) as connection:
                 code = ErrorCode(connection.ask(request).error_code)
