@@ -14,6 +14,7 @@ has applied. A broker that has mixed old and new records is counted as not check
 *MetadataMatchesRecords.* Kafka writes a setting or an ACL to its znode, and then creates a notification. If the writer
 dies between the two, running brokers never learn of the change. So a difference in a resource whose change was
 indeterminate is counted as `not-observed`, until the broker restarts or a later change of the resource is acknowledged.
+So is one whose request is still open, because the writer can also stall between the two.
 """
 
 from collections.abc import Collection, Mapping
@@ -164,11 +165,12 @@ class ZkCaches(RowChecker):
 
     @handles()
     def _on_notified_change(self, event: ev.AlterConfig | ev.AclChange) -> None:
+        invocation = self._open.pop(event.process, None)
         if event.may_act_later:
             self._unnotified.add(event.key)
         elif event.type == INVOKE:
             self._open[event.process] = event
-        elif event.type == OK and (invocation := self._open.pop(event.process, None)):
+        elif event.type == OK and invocation is not None:
             written = takewhile(lambda change: change.event.index > invocation.index, reversed(self._replay.changes))
             if any(_resource_of(change.name) == event.key for change in written):
                 self._notified[event.key] = invocation, event
@@ -235,7 +237,9 @@ class ZkCaches(RowChecker):
         """Whether the broker may have had no reason to read the row's znode since its last change."""
         resource = _resource_of(row)
         change = next((one.event for one in reversed(self._replay.changes) if one.name == row), None)
-        if resource not in self._unnotified or change is None:
+        if change is None:
+            return False
+        if resource not in self._unnotified and not self._is_writer_at_work(resource, change, report):
             return False
         if resource in self._notified:
             invocation, completion = self._notified[resource]
@@ -245,6 +249,15 @@ class ZkCaches(RowChecker):
         lag_us = self.header.recovery_us.get("quorum", 0)
         start = self.state.timeline.last(report.index, ev.NodeStarted, node=report.node)
         return start is None or start.time_us <= change.time_us + lag_us
+
+    def _is_writer_at_work(self, resource: str | None, change: Event, report: ev.DerivedState) -> bool:
+        """Whether the request that made a change is still open, or has only just ended. It notifies last."""
+        if any(one.key == resource and one.index < change.index for one in self._open.values()):
+            return True
+        if resource not in self._notified:
+            return False
+        invocation, completion = self._notified[resource]
+        return invocation.index < change.index and completion.time_us >= report.time_us - GRACE_US
 
     def _rows_being_deleted(self) -> set[str]:
         """A topic's znodes are deleted one by one, and only the last deletion has a record."""

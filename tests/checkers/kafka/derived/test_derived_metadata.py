@@ -164,3 +164,18 @@ def test_a_restart_or_a_later_change_replaces_a_lost_notification(then: str, is_
     history.observe("derived-state", 11, {"what": "metadata cache", "rows": rows}, at_us=9_000_000)
     history.fault("quiet-end", {})
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
+
+
+@pytest.mark.parametrize(
+    ("key", "answered_us", "is_wrong"),
+    [("topic:a", None, False), ("topic:a", 8_900_000, False), ("topic:a", 2_000_000, True), ("topic:b", None, True)],
+)
+def test_a_stalled_writer_has_not_notified_yet(key: str, answered_us: int | None, is_wrong: bool) -> None:
+    history = with_topic(mode="zk", zookeepers=[201], recovery_us={"connections": 1_000_000})
+    history.recorder.client(0, "invoke", "delete-acl", 0, key, {})
+    history.applied(1, 5, "e", (4, "RemoveAccessControlEntryRecord", ACL))
+    if answered_us is not None:
+        history.recorder.client(answered_us, "ok", "delete-acl", 0, key, {})
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": IMAGE}, at_us=9_000_000)
+    history.observe("migration-step", 11, {"step": "kraft", "node": 11})
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
