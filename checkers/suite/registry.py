@@ -65,6 +65,7 @@ from fencepost.checkers.kafka.recovery.periodic_work import LaggingFollowers, Pr
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.kafka.replication.commitment import Commitment
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
+from fencepost.checkers.kafka.replication.elections import Elections
 from fencepost.checkers.kafka.replication.isr_membership import IsrMembership
 from fencepost.checkers.kafka.replication.logs import Replication
 from fencepost.checkers.kafka.replication.min_isr import MinIsr
@@ -129,6 +130,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     LatestOffsets,
     ConsultedAcls,
     Reassignments,
+    Elections,
     NamedState,
     BrokerProcess,
     TransactionReads,

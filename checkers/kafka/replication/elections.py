@@ -1,0 +1,94 @@
+"""ElectionIsClean: the controller elects a replica outside the ISR only if it was told to.
+
+*ElectionIsClean.* Example: the ISR of orders-0 is [1], and broker 1 shuts down. The controller elects broker 2. No
+other rule notices that, unless broker 2 lacks a committed record just then.
+
+*ElectionIsClean.* Kafka also elects an eligible leader replica, the last known leader if there is no other candidate
+(KIP-966), and a replica whose entry into the ISR completes a reassignment.
+"""
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.state.metadata_view import NO_LEADER, Election, PartitionMetadata
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of, topic_of
+
+CLEAN_ELECTION = Rule(
+    "ElectionIsClean",
+    "A partition's new leader comes from its ISR, unless a request or a setting allows an unclean election.",
+    "KIP-106, KIP-460",
+)
+_SETTING = "unclean.leader.election.enable"
+
+
+class Elections(BaseChecker):
+    """Checks each committed change of a partition's leader."""
+
+    name = "elections"
+    claim = ClaimKind.REPLICATED_LOGS
+    rules = (CLEAN_ELECTION,)
+    needs = frozenset({ev.MetadataApplied.F})
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: The partitions for which the setting has been on since their last change. A ZooKeeper-mode controller reads
+        #: it some time before it writes the election.
+        self._may_be_unclean: set[str] = set()
+
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        view = self.state.metadata
+        if view.changes is None:
+            return
+        if any(kind == "ConfigRecord" and fields["name"] == _SETTING for _, kind, fields in view.new_records):
+            self._may_be_unclean.update(name for name in view.partitions if view.is_on(topic_of(name), _SETTING))
+        for change in view.changes.partitions:
+            name, before, after = change.partition, change.before, change.after
+            if before is not None and after is not None and _is_election(before, after):
+                self._check(event, name, before, view.elections[name, after.leader_epoch])
+            if view.is_on(topic_of(name), _SETTING):
+                self._may_be_unclean.add(name)
+            else:
+                self._may_be_unclean.discard(name)
+
+    def _check(self, event: ev.MetadataApplied, name: str, before: PartitionMetadata, election: Election) -> None:
+        self.compared(CLEAN_ELECTION)
+        key, leader = key_of(name), election.leader
+        if before.may_elect(leader) or name in self._may_be_unclean or self._is_last_resort(name, before, leader):
+            return
+        certain, indeterminate = self.state.requests.unclean_election(key, election)
+        if certain is not None or indeterminate or self._is_joining(key, before, election):
+            return
+        self.report(
+            CLEAN_ELECTION,
+            f"At {seconds(event.time_us)} broker {leader} was elected the leader of {key} in epoch "
+            f"{election.leader_epoch}, but the ISR was {list(before.isr)}. No request and no setting allowed an "
+            "unclean election",
+            event,
+            key=key,
+            against=self.state.last_committed(key, event.index),
+        )
+
+    def _is_last_resort(self, name: str, before: PartitionMetadata, leader: int) -> bool:
+        """Whether it was the last known leader, and no candidate is left. The same batch may remove the last one."""
+        view = self.state.metadata
+        assert view.changes is not None
+        lost = [one.broker for one in view.changes.brokers if one.after is None or one.is_new_incarnation]
+        candidates = set(filter(before.may_elect, view.partitions.get(name, before).replicas))
+        return leader in before.last_known_elr and candidates.issubset(lost)
+
+    def _is_joining(self, key: str, before: PartitionMetadata, election: Election) -> bool:
+        """Whether the old leader had just proposed the new one for the ISR. One record can make both changes."""
+        proposals = self.state.timeline.earlier(election.event, ev.IsrProposed, key=key)
+        return any(one.partition_epoch == before.partition_epoch and election.leader in one.isr for one in proposals)
+
+
+def _is_election(before: PartitionMetadata, after: PartitionMetadata) -> bool:
+    """Whether one decision gave the partition another leader. The rollback of a migration restores an old one."""
+    is_next = (after.leader_epoch, after.partition_epoch) == (before.leader_epoch + 1, before.partition_epoch + 1)
+    return is_next and after.leader not in (NO_LEADER, before.leader)
