@@ -266,7 +266,10 @@ class Leader:
 
     def _commit(self, outstanding: _Outstanding) -> None:
         zxid = outstanding.transaction.zxid
-        if self.peer.node.node_id in outstanding.acknowledged and zxid > self.peer.storage.synced_zxid:
+        # Without a majority of acknowledgements, the commit rests on the leader's own copy.
+        is_minority = 2 * len(outstanding.acknowledged) <= len(self.peer.ensemble)
+        counts_itself = is_minority or self.peer.node.node_id in outstanding.acknowledged
+        if counts_itself and zxid > self.peer.storage.synced_zxid:
             self.peer.node.observe_promise("zxid", zxid, self.peer.storage.synced_zxid)
         del self._outstanding[zxid]
         for handler in self._handlers.values():

@@ -9,6 +9,7 @@ from zookeeper_workload import VersionedRegister, run_with_faults
 from fencepost.checkers.linearizability import linearizable
 from fencepost.model.bugs.zookeeper import BUGS
 from fencepost.model.protocol.zookeeper import CheckOp, CreateOp, SetDataOp
+from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.preload import synthesise
 from fencepost.model.zookeeper.service import ClientService
 from fencepost.model.zookeeper.sessions import SessionTracker
@@ -28,6 +29,13 @@ class IgnoresSessionMoves(SessionTracker):
 
     def has_moved(self, owner, sender):
         return False
+
+
+class CountsItselfEarly(Leader):
+    """A leader that counts its own copy of a proposal before it has synced it."""
+
+    def may_commit(self, outstanding):
+        return self.is_quorum(len({*outstanding.acknowledged, self.peer.node.node_id}))
 
 
 PATCHES = {bug.bug_id: bug.patches for bug in BUGS}
@@ -119,6 +127,17 @@ def test_a_leader_commits_without_its_own_disk():
     start_us = ensemble.now_us
     assert ensemble.ask(host, "create", "/a", "x").error is None
     assert ensemble.now_us - start_us < 100 * MS
+
+
+@pytest.mark.parametrize("patches", [(), (CountsItselfEarly,)])
+def test_a_commit_that_rests_on_the_leaders_unsynced_copy_is_recorded(patches):
+    ensemble = Ensemble(3, patches=patches)
+    leader = ensemble.settle()
+    host = ensemble.client()
+    stall_disk(leader, SECOND)
+    assert ensemble.ask(host, "create", "/a", "x").error is None
+    promises = [one for one in ensemble.events("promise") if one.what == "zxid"]
+    assert any(one.durable < one.promised for one in promises) == bool(patches)
 
 
 def test_a_stalled_majority_holds_writes_up():
