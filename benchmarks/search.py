@@ -17,7 +17,7 @@ from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
-from fencepost.harness.cli.options import DEFAULT_BRANCHES
+from fencepost.harness.cli.options import default_branches
 from fencepost.harness.search.branching.rarity import Rarity
 from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
@@ -37,10 +37,11 @@ class Search(NamedTuple):
         return f"{'' if self.is_found else '> '}{self.cpu_seconds:.1f}"
 
 
-def search(bug_id: str, first: int, branches: int, most_seconds: float) -> Search:
-    """Run the seeds of a campaign in this process."""
+def search(bug_id: str, first: int, branches: int | None, most_seconds: float) -> Search:
+    """Run the seeds of a campaign in this process. Without a number of branches, it has the default."""
     bug, rarity = all_bugs()[bug_id], Rarity(first)
     mode = "kraft" if bug.mode == "any" else bug.mode
+    branches = default_branches(mode) if branches is None else branches
     spec = RunSpec(0, mode, bugs=(bug_id,), draws_cluster=True, workload_kind=bug.workload)
     with tempfile.TemporaryDirectory() as store:
         config = CampaignConfig(
@@ -79,17 +80,17 @@ def main() -> None:
     parser.add_argument("--sample", type=int, help="search only for so many of the bugs, chosen by the first seed")
     parser.add_argument("--seconds", type=float, default=120, help="the CPU time of one search (default: 120)")
     parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="default: a random seed")
-    parser.add_argument("--branches", type=int, default=DEFAULT_BRANCHES)
+    parser.add_argument("--branches", type=int, help="default: as in a campaign")
     parser.add_argument("--jobs", type=int, default=1)
     options = parser.parse_args()
     bug_ids = options.bug_ids or [bug_id for bug_id in all_bugs() if bug_id.startswith(_PUBLISHED)]
     sample = len(bug_ids) if options.sample is None else min(options.sample, len(bug_ids))
     if unknown := [bug_id for bug_id in bug_ids if bug_id not in all_bugs()]:
         parser.error(f"there is no bug {unknown[0]}; `fencepost bugs` lists them")
-    if min(sample, options.seconds, options.branches, options.jobs) <= 0:
+    if min(sample, options.seconds, options.jobs, 1 if options.branches is None else options.branches) <= 0:
         parser.error("--sample, --seconds, --branches and --jobs must be above 0")
     bug_ids, rows = sorted(random.Random(options.first).sample(bug_ids, sample)), []
-    _row(f"CPU-seconds from seed {options.first}", ("plain", f"{options.branches} branches"))
+    _row(f"CPU-seconds from seed {options.first}", ("plain", "branches"))
     with ProcessPoolExecutor(options.jobs) as pool:
         for bug_id, searches in zip(bug_ids, pool.map(partial(_both, options), bug_ids), strict=True):
             _row(bug_id, searches)

@@ -24,6 +24,8 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 DEFAULT_STORE = Path("store")
 DEFAULT_CLIENTS = 6
 DEFAULT_BRANCHES = 16
+#: A migration's own run is long, and only a short part of it has dual writes.
+MIGRATION_BRANCHES = 48
 
 
 class Option:
@@ -187,7 +189,7 @@ SEEDS = Option("--seeds", IntRange(1, 60), "Number of seeds.")
 FIRST = Option("--first", IntRange(0, 100), "The first seed.", default=0)
 UNTIL_FAILURE = Option("--until-failure", FLAG, "Stop at the first failing seed.")
 TIME_LIMIT = Option("--time-limit", TIME, "Start no seed after this wall-clock time. Shrinking comes on top.")
-GUIDE = Option("--guide", Choice(["coverage"]), f"The same as --branches {DEFAULT_BRANCHES}.")
+GUIDE = Option("--guide", Choice(["coverage"]), f"Switch branches on. A hunt then tries {DEFAULT_BRANCHES}.")
 BRANCHES = Option(
     "--branches", IntRange(0, 16), "Copies of each run that get further faults at a handover, such as a failover."
 )
@@ -197,6 +199,11 @@ BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure.",
 RESUME = Option("--resume", FLAG, "Continue the interrupted campaign with these options in the store.")
 
 
+def default_branches(mode: str) -> int:
+    """Return the number of branches that a campaign tries for each seed of this mode."""
+    return MIGRATION_BRANCHES if mode == "migration" else DEFAULT_BRANCHES
+
+
 def branches_asked(options: dict[str, Any], default: int) -> int:
     """Return the number of branches that --branches and --guide ask for. Raises InputError if they disagree."""
     branches: int | None = options["branches"]
@@ -204,7 +211,7 @@ def branches_asked(options: dict[str, Any], default: int) -> int:
         return default if branches is None else branches
     if branches == 0:
         raise InputError(f"--guide {options['guide']}: cannot be used with --branches 0; leave one of them out")
-    return branches or DEFAULT_BRANCHES
+    return branches or default or DEFAULT_BRANCHES
 
 
 @contextlib.contextmanager

@@ -147,17 +147,12 @@ def _leave_zombie(context: Context, scene: Scene) -> list[Fault]:
     """Stall the leader in the middle of its work, which it takes up again after it was replaced."""
     rng, trigger = context.rng, _trigger(context, scene, _moment(context, scene, scene.moments))
     stall = fault_of(context, "pause", trigger, context.group.leader, _until_replaced_us(context))
-    if not _has_operator(context) or rng.chance(1, 3):
+    if not context.group.has_operator or rng.chance(1, 3):
         return [stall]
     name = rng.choice(("pause", kind_with(context, (LAG,))))
     stall = fault_of(context, name, trigger, context.group.leader, context.timeout_us // 2)
     later = replace(context, at_us=stall.begin_us).after(stall)
     return [stall, *hand_over_at(later, _soon(later))]
-
-
-def _has_operator(context: Context) -> bool:
-    """Return whether an operator can move the group's leadership."""
-    return "delete-controller" in context.group.requests or "elect-leader" in context.group.requests
 
 
 def _use_opt_in_kind(context: Context, scene: Scene) -> list[Fault]:
@@ -208,10 +203,14 @@ def _with_sequel(context: Context, faults: list[Fault], sequel: Generator) -> li
 
 
 def _replace_node(context: Context, trigger: Trigger | None, target: Target) -> list[Fault]:
-    """Restart a node, or keep it silent until it has lost its role. Or let an operator move the group's leadership."""
-    if _has_operator(context) and context.rng.chance(1, 4):
+    """Restart a node, end its session, or keep it silent until it has lost its role. Or let an operator replace it."""
+    if context.group.has_operator and context.rng.chance(1, 4):
         return hand_over_at(context, trigger)
-    name = kind_with(context, context.rng.weighted((((CRASH,), 3), ((SILENCE,), 2))))
+    if context.timing.side == "zk" and context.group.upstream != context.group.peers and context.rng.chance(1, 4):
+        return [fault_of(context, "expire-session", trigger, target, 0)]
+    # A receiver that crashes never reads what was sent to it.
+    effects = (SILENCE,) if target == PEER else context.rng.weighted((((CRASH,), 3), ((SILENCE,), 2)))
+    name = kind_with(context, effects)
     duration_us = brief_us(context) if crashes(context, name) else _until_replaced_us(context)
     return [fault_of(context, name, trigger, target, duration_us)]
 
@@ -221,7 +220,7 @@ def _soon(context: Context) -> Trigger:
 
 
 def outdating(context: Context, messages: Sequence[Moment]) -> list[Fault]:
-    """Hold one of the messages while its sender or another node is replaced, so that it arrives with an old epoch."""
+    """Hold one of the messages while its sender, its receiver or another node is replaced, which outdates its epoch."""
     rng, group = context.rng, context.group
     message = rng.choice(messages)
     duration_us = rng.between(context.timeout_us * 3 // 2, context.timeout_us * 3)
@@ -231,7 +230,7 @@ def outdating(context: Context, messages: Sequence[Moment]) -> list[Fault]:
         point = rng.choice((*group.takeover[:2], group.rejoined))
         delay_us = log_uniform(rng, 4 * MILLISECOND_US, context.timeout_us)
         hold = replace(hold, until=Trigger(point, delay_us=delay_us, after=later.next_name))
-    target = rng.weighted(((HERE, 6), (group.leader, 2), (group.follower, 1)))
+    target = rng.weighted(((HERE, 5), (PEER, 3), (group.leader, 2), (group.follower, 1)))
     return _with_sequel(context, [hold, *_replace_node(later, _soon(later), target)], sometimes(_SEQUEL, 1, 4))
 
 

@@ -84,6 +84,11 @@ class Group:
     inner: tuple[str, ...] = ()
     loading: tuple[str, ...] = ()
 
+    @property
+    def has_operator(self) -> bool:
+        """Whether an operator can move the leadership."""
+        return "delete-controller" in self.requests or "elect-leader" in self.requests
+
 
 #: Returns the group in a cluster with these times, for one partition.
 GroupOf = Callable[[FaultTiming, str], Group]

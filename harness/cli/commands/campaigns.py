@@ -31,7 +31,9 @@ _SEEDS = 60
 @shared.SEEDS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
 @shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
-@shared.BRANCHES.here(unset=f"{shared.DEFAULT_BRANCHES}; with --schedule, 0")
+@shared.BRANCHES.here(
+    unset=f"{shared.DEFAULT_BRANCHES}; in a migration, {shared.MIGRATION_BRANCHES}; with --schedule, 0"
+)
 @declared(shared.BUDGET, shared.FIRST, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
 @declared(shared.RESUME, *shared.SIMULATED_RUN)
 def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
@@ -47,7 +49,9 @@ def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
     from fencepost.model.bugs.catalogue import all_bugs
 
     asked = build_spec(options["first"], options)
-    branches = shared.branches_asked(options, shared.DEFAULT_BRANCHES if asked.spec.faults is None else 0)
+    branches = shared.branches_asked(
+        options, shared.default_branches(asked.spec.mode) if asked.spec.faults is None else 0
+    )
     if branches and asked.spec.faults is not None:
         option = f"--guide {options['guide']}" if options["guide"] else f"--branches {branches}"
         raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")

@@ -26,7 +26,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
 
 #: Of each so many branches, one runs to the end.
-_ROUND = 16
+_ROUND = 48
 #: The refusal of a fencing check that seldom refuses is worth this many rare states.
 _REFUSAL_WORTH = 10
 

@@ -27,6 +27,7 @@ class HandoverKind(StrEnum):
     ZOOKEEPER_SESSION = "zookeeper-session"
     VOTER_SET = "voter-set"
     MIGRATION_STEP = "migration-step"
+    MIGRATION_TAKEOVER = "migration-takeover"
     REBALANCE = "rebalance"
 
 
@@ -70,7 +71,8 @@ PROTOCOLS = {
     HandoverKind.ZOOKEEPER_LEADER: Protocol(groups.quorum, 5, "zookeepers"),
     HandoverKind.ZOOKEEPER_SESSION: Protocol(groups.controller, 2, "zookeepers"),
     HandoverKind.VOTER_SET: Protocol(groups.quorum, 16, "controllers"),
-    HandoverKind.MIGRATION_STEP: Protocol(groups.migration, 40),
+    HandoverKind.MIGRATION_STEP: Protocol(groups.migration, 14),
+    HandoverKind.MIGRATION_TAKEOVER: Protocol(groups.migration, 90),
     HandoverKind.REBALANCE: Protocol(groups.members, 1),
 }
 _KINDS = {
@@ -86,7 +88,7 @@ _KINDS = {
     ev.RaftVoters.F: HandoverKind.VOTER_SET,
     ev.MigrationStep.F: HandoverKind.MIGRATION_STEP,
     ev.MigrationState.F: HandoverKind.MIGRATION_STEP,
-    ev.MigrationClaimed.F: HandoverKind.MIGRATION_STEP,
+    ev.MigrationClaimed.F: HandoverKind.MIGRATION_TAKEOVER,
     ev.GroupGeneration.F: HandoverKind.REBALANCE,
     ev.ConsumerGroupChanged.F: HandoverKind.REBALANCE,
 }
@@ -102,6 +104,8 @@ def handovers(events: Iterable[Event]) -> list[Handover]:
             continue
         if isinstance(event, ev.RaftState | ev.ZkState) and event.state not in ("leader", "leading"):
             continue
+        if isinstance(event, ev.MigrationState) and event.state == "DUAL_WRITE":
+            kind = HandoverKind.MIGRATION_TAKEOVER
         nodes = tuple(node for node in (event.node, holders.get((kind, event.key))) if node is not None)
         holders[kind, event.key] = event.node
         is_creation = isinstance(event, ev.LeaderStart) and event.leader_epoch == 0

@@ -1,13 +1,13 @@
 """Chooses where a run is branched, and with which further faults.
 
 A branch is a copy of a run that goes on with further faults. A handover is a moment at which a role passes on, such as
-a change of leader; fencing bugs show there. A branch either hits a handover of the run, provokes one, or outdates a
-message by causing one while the message is in flight. The trace lists the run's handovers, and its moments: the
-messages and observations for which a fault can wait.
+a change of leader; fencing bugs show there. The trace lists the run's handovers, and its moments: the messages and
+observations for which a fault can wait. Each branch gets a kind of handover, one handover of that kind, and a tactic.
 """
 
 from collections.abc import Sequence
 from dataclasses import replace
+from enum import Enum, auto
 from typing import NamedTuple
 
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind
@@ -19,6 +19,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import SENT
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.generators.bursts import backlog, churn
 from fencepost.nemesis.generators.continuations import Moment, Scene, continuation, interruption, outdating, provocation
 from fencepost.nemesis.generators.generator import Context
 from fencepost.nemesis.generators.selection import further_kinds, only_kinds
@@ -31,8 +32,6 @@ _LEAST_US = 30_000
 _LEAST_SETTLE_US = 400_000
 #: How often faults are generated for a branch, until some are of the kinds that `--faults` allows.
 _ATTEMPTS = 16
-#: These shares of the branches cause a handover while a message is in flight, and break an exchange of messages.
-_OUTDATING_PERCENT, _INTERRUPTING_PERCENT = 35, 15
 #: The handovers that a branch can cause if the run has none of that kind.
 _PROVOKED = (
     HandoverKind.QUORUM_LEADER,
@@ -41,6 +40,26 @@ _PROVOKED = (
     HandoverKind.PARTITION_LEADER,
     HandoverKind.TRANSACTION_COORDINATOR,
 )
+#: Sent messages, by their type and the roles of their sender and receiver.
+_Messages = dict[tuple[str, tuple[str, str]], list[Moment]]
+
+
+class _Tactic(Enum):
+    """What the further faults of a branch do."""
+
+    #: Hit a node in the middle of a handover. If the run has none of that kind, cause one.
+    HIT = auto()
+    #: Cause a handover while a message is in flight.
+    OUTDATE = auto()
+    #: Break an exchange of messages.
+    INTERRUPT = auto()
+    #: Cause many quick handovers.
+    CHURN = auto()
+    #: Let changes pile up while a node is kept from the others.
+    BACKLOG = auto()
+
+
+_TACTICS = ((_Tactic.HIT, 5), (_Tactic.OUTDATE, 5), (_Tactic.INTERRUPT, 3), (_Tactic.CHURN, 4), (_Tactic.BACKLOG, 3))
 
 
 class Plan(NamedTuple):
@@ -98,20 +117,39 @@ class Planner:
             kind = rng.weighted([(kind, PROTOCOLS[kind].weight) for kind in self._handovers])
             handover = rng.choice(self._handovers[kind]) if self._handovers[kind] else None
             context = self._context(kind, None if handover is None else handover.key)
-            percent = rng.below(100)
-            if percent < _OUTDATING_PERCENT:
-                faults = self._outdating(context)
-            elif percent < _OUTDATING_PERCENT + _INTERRUPTING_PERCENT:
-                faults = self._interrupting(context)
-            elif handover is None:
-                faults = provocation(replace(context, at_us=rng.between(self._from_us, self._to_us)))
-            else:
-                faults = self._inside(context, handover)
+            faults = self._faults(context, handover)
             if faults := only_kinds(faults, further_kinds(context.timing, self._spec.draw_from)):
                 # No other fault of the run has these names and random streams.
                 own = [replace(one, draws=place) for place, one in enumerate(renamed(faults, f"b{first}"), first)]
                 return Plan(kind, own, max(context.timeout_us // 2, _LEAST_SETTLE_US))
         return None
+
+    def _faults(self, context: Context, handover: Handover | None) -> list[Fault]:
+        match self._rng.weighted(_TACTICS):
+            case _Tactic.OUTDATE:
+                return self._outdating(context, self._messages_for(handover))
+            case _Tactic.INTERRUPT:
+                return self._interrupting(context, self._messages_for(handover))
+            case _Tactic.CHURN:
+                return churn(self._near(context, handover))
+            case _Tactic.BACKLOG:
+                return backlog(self._near(context, handover))
+        return provocation(self._near(context, None)) if handover is None else self._inside(context, handover)
+
+    def _near(self, context: Context, handover: Handover | None) -> Context:
+        """Return the context for faults that begin at the handover or a little earlier, or else at any time."""
+        if handover is None:
+            return replace(context, at_us=self._rng.between(self._from_us, self._to_us))
+        lead_us = self._rng.choice((0, self._rng.below(context.timeout_us)))
+        return replace(context, at_us=max(self._from_us, handover.time_us - lead_us))
+
+    def _messages_for(self, handover: Handover | None) -> _Messages:
+        """Return the messages of the handover itself, or those of the whole run."""
+        if handover is None or self._rng.chance(1, 2):
+            return self._messages
+        radius_us = log_uniform(self._rng, _LEAST_US // 8, _LEAST_US)
+        moments = self._trace.between(max(self._from_us, handover.time_us - radius_us), handover.time_us + radius_us)
+        return _by_type_and_roles(self._spec, moments)
 
     def _context(self, kind: HandoverKind, key: str | None) -> Context:
         timing = PROTOCOLS[kind].timing(self._timing)
@@ -131,26 +169,26 @@ class Planner:
         scene = Scene(handover.time_us, handover.nodes or (moments[0].node,), moments)
         return continuation(replace(context, at_us=from_us), scene)
 
-    def _outdating(self, context: Context) -> list[Fault]:
+    def _outdating(self, context: Context, messages: _Messages) -> list[Fault]:
         """Return faults that outdate a message. Requests with an epoch are preferred, however seldom they are sent."""
         weighted = []
-        for (message, _), moments in self._messages.items():
+        for (message, _), moments in messages.items():
             if message in context.group.messages:
                 weight = 5 if message in self._trace.with_epoch else 1
                 weighted.append((moments, weight if "Response" in message else weight * 3))
         return outdating(context, self._rng.weighted(weighted)) if weighted else []
 
-    def _interrupting(self, context: Context) -> list[Fault]:
+    def _interrupting(self, context: Context, messages: _Messages) -> list[Fault]:
         """Return faults that break an exchange, preferably one between the group and the nodes that it depends on."""
         group, weighted = context.group, []
-        for (message, roles), moments in self._messages.items():
+        for (message, roles), moments in messages.items():
             if message in group.messages:
                 is_upstream = {*roles} == {f"{group.member['role']}s", group.upstream}
                 weighted.append(((moments, roles), 12 if is_upstream else 1))
         return interruption(context, *self._rng.weighted(weighted)) if weighted else []
 
 
-def _by_type_and_roles(spec: RunSpec, moments: Sequence[Moment]) -> dict[tuple[str, tuple[str, str]], list[Moment]]:
+def _by_type_and_roles(spec: RunSpec, moments: Sequence[Moment]) -> _Messages:
     """Group the messages by their type and the roles of both ends, so that a busy sender does not hide a quiet one."""
     shape = spec.shape
     roles = {
@@ -158,7 +196,7 @@ def _by_type_and_roles(spec: RunSpec, moments: Sequence[Moment]) -> dict[tuple[s
         **dict.fromkeys(shape.zookeeper_ids(), "zookeepers"),
         **dict.fromkeys(shape.broker_ids(), "brokers"),
     }
-    messages: dict[tuple[str, tuple[str, str]], list[Moment]] = {}
+    messages: _Messages = {}
     for moment in moments:
         if moment.peer is not None:
             # The shape does not have the controllers that are added later.

@@ -229,6 +229,7 @@ def test_options_that_contradict_each_other_are_refused(options, tmp_path, monke
     ("arguments", "branches"),
     [
         ("campaign", 16),
+        ("campaign --mode migration", 48),
         ("campaign --branches 0", 0),
         ("campaign --schedule kip-101", 0),
         ("soak", 0),
