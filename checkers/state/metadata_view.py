@@ -25,7 +25,7 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import MetadataApplied, RecordFields
 
 NO_LEADER = -1
-_NO_LEADER_CHANGE = -2
+NO_LEADER_CHANGE = -2
 #: The ZkMigrationState in which ZooKeeper still owns the metadata.
 PRE_MIGRATION = 2
 
@@ -78,7 +78,7 @@ def partition_after(before: PartitionMetadata | None, kind: str, fields: RecordF
         leader, leader_epoch, partition_epoch = fields["leader"], fields["leader_epoch"], fields["partition_epoch"]
     elif before is None:
         return None
-    elif (leader := fields.get("leader", _NO_LEADER_CHANGE)) == _NO_LEADER_CHANGE:
+    elif (leader := fields.get("leader", NO_LEADER_CHANGE)) == NO_LEADER_CHANGE:
         leader, leader_epoch, partition_epoch = before.leader, before.leader_epoch, before.partition_epoch + 1
     else:
         leader_epoch, partition_epoch = before.leader_epoch + 1, before.partition_epoch + 1
@@ -275,21 +275,28 @@ class MetadataView(Consumer):
             if offset >= self.next_offset:
                 self.next_offset = offset + 1
                 self._records[offset] = (kind, fields)
-            elif self.contradicted is None and self._records.get(offset, (kind, fields)) != (kind, fields):
-                self.contradicted = event.index
-                self.forgotten.update(old.get("topic_id") for at, (_, old) in self._records.items() if at >= offset)
-            if self.contradicted is not None and self._records.get(offset) != (kind, fields):
-                topic_id = fields.get("topic_id", "")
-                if self.created.get(topic_id, event.index) < self.contradicted:
-                    self.forgotten.add(topic_id)
+            elif self._records.get(offset) != (kind, fields):
+                self._note_contradiction(event, offset, fields.get("topic_id", ""))
         if self.new_records:
-            changes = Changes()
-            known = [
-                kind for offset, kind, fields in self.new_records if self._apply(offset, kind, fields, event, changes)
-            ]
-            self.changes = changes if known else None
-            if "TopicRecord" in known or "ConfigRecord" in known:
-                self._note_minimums()
+            self._apply_new_records(event)
+
+    def _note_contradiction(self, event: Event, offset: int, topic_id: str) -> None:
+        """Take a record that the view does not have at its offset. Only a different record there contradicts it."""
+        if self.contradicted is None and offset in self._records:
+            self.contradicted = event.index
+            self.forgotten.update(old.get("topic_id") for at, (_, old) in self._records.items() if at >= offset)
+        if self.contradicted is not None and self.created.get(topic_id, event.index) < self.contradicted:
+            self.forgotten.add(topic_id)
+
+    def _apply_new_records(self, event: Event) -> None:
+        changes = Changes()
+        applied = set()
+        for offset, kind, fields in self.new_records:
+            if self._apply(offset, kind, fields, event, changes):
+                applied.add(kind)
+        self.changes = changes if applied else None
+        if "TopicRecord" in applied or "ConfigRecord" in applied:
+            self._note_minimums()
 
     def _apply(self, offset: int, kind: str, fields: RecordFields, event: Event, changes: Changes) -> bool:
         """Apply one record. Return False if the view does not use records of this kind."""
@@ -362,7 +369,13 @@ class MetadataView(Consumer):
             self.registered.setdefault(event.index, []).append(broker)
             self._known_brokers[broker] = None
             self.unregistered.pop(broker, None)
-            after = Registration(fields["broker_epoch"], fields["incarnation_id"], True, False, offset)
+            after = Registration(
+                fields["broker_epoch"],
+                fields["incarnation_id"],
+                fenced=True,
+                in_controlled_shutdown=False,
+                offset=offset,
+            )
         if after is not None:
             given = {
                 name: fields[name] for name in ("fenced", "in_controlled_shutdown") if fields.get(name) is not None

@@ -55,7 +55,7 @@ class Layout:
 
 
 def layout_of(subject: Subject) -> Layout:
-    """Reduce the subject's cluster."""
+    """Reduce the subject's cluster to its quorum and the brokers that hold the partition or the group's offsets."""
     spec, shape = subject.spec, subject.spec.shape
     kafka = config_of(spec).kafka
     voters = shape.controller_ids() if shape.combined and spec.mode == "kraft" else ()
@@ -66,18 +66,23 @@ def layout_of(subject: Subject) -> Layout:
     preferred = list(dict.fromkeys((*replicas, *preferred)))
     factor = kafka.offsets_topic_replication_factor
     offsets = _place(factor, preferred, racks, subject.offsets_racks) if factor <= shape.brokers else []
-    used = list(dict.fromkeys((*replicas, *offsets, *voters, *_place(min(2, shape.brokers), preferred, racks, ()))))
-    members = 0 if voters else shape.zookeepers if spec.mode != "kraft" else shape.controllers
-    quorum = tuple(sorted(map(used.index, voters))) or tuple(range(len(used), len(used) + members))
-    broker_racks = tuple(racks[broker] for broker in used)
+    at_least_two = _place(min(2, shape.brokers), preferred, racks, ())
+    kept = list(dict.fromkeys((*replicas, *offsets, *voters, *at_least_two)))
+    if voters:
+        dedicated = 0
+        quorum = tuple(sorted(map(kept.index, voters)))
+    else:
+        dedicated = shape.controllers if spec.mode == "kraft" else shape.zookeepers
+        quorum = tuple(range(len(kept), len(kept) + dedicated))
+    broker_racks = tuple(racks[broker] for broker in kept)
     return Layout(
-        len(used),
-        tuple(map(used.index, replicas)),
-        tuple(map(used.index, offsets)),
-        quorum,
-        tuple(range(len(used))) if spec.mode != "kraft" else quorum,
-        (*broker_racks, *_quorum_racks(shape, spec.mode, members, broker_racks)),
-        kafka.log_directories,
+        brokers=len(kept),
+        replicas=tuple(map(kept.index, replicas)),
+        offsets=tuple(map(kept.index, offsets)),
+        quorum=quorum,
+        controllers=quorum if spec.mode == "kraft" else tuple(range(len(kept))),
+        racks=(*broker_racks, *_quorum_racks(shape, spec.mode, dedicated, broker_racks)),
+        log_dirs=kafka.log_directories,
     )
 
 
@@ -94,7 +99,9 @@ def _place(factor: int, brokers: Sequence[int], racks: dict[int, str | None], wa
 
 def has_quorum_racks(shape: Shape, mode: str) -> bool:
     """Whether the files say in which racks the controllers or ZooKeeper servers are."""
-    return any(shape.zookeeper_racks if mode != "kraft" else shape.racks if shape.combined else shape.controller_racks)
+    if mode != "kraft":
+        return any(shape.zookeeper_racks)
+    return any(shape.racks if shape.combined else shape.controller_racks)
 
 
 def _quorum_racks(shape: Shape, mode: str, members: int, racks: Sequence[str | None]) -> tuple[str | None, ...]:
@@ -104,4 +111,7 @@ def _quorum_racks(shape: Shape, mode: str, members: int, racks: Sequence[str | N
     if has_quorum_racks(shape, mode):
         return shape.zookeeper_racks if mode != "kraft" else shape.controller_racks
     names = list(dict.fromkeys(rack for rack in (*racks, *shape.racks) if rack is not None))
-    return tuple([*names * ((members - 1) // 2), *[None] * members][:members])
+    most_per_rack = (members - 1) // 2
+    placed = (names * most_per_rack)[:members]
+    without_rack = [None] * (members - len(placed))
+    return (*placed, *without_rack)

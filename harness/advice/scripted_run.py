@@ -6,6 +6,13 @@ acknowledged, and no follower has fetched it. A power loss destroys the last ack
 
 While the nodes are down, clients try to write and to commit until every timeout that could help has expired. Then the
 nodes are repaired one by one, and the partition and the group's offset are read back.
+
+A scenario is made of *hits*, each a kind of fault on one *position*. Positions number the nodes of the layout: brokers
+first, then dedicated controllers or ZooKeeper servers. The `earlier` hits come one by one, and the `last` at once. The
+*driver* advances the simulation and injects faults, and `Copies` tracks which disks have each acknowledged record.
+
+The clients are the producers FIRST and SECOND, a producer LATE whose answer is held back, the CONSUMER whose commits
+are checked, a consumer PROBE that tests whether groups work, and the ADMIN.
 """
 
 from collections.abc import Sequence
@@ -54,6 +61,8 @@ _BACKLOG = 40
 _HANDOVER_WRITES = 200
 #: The number of attempts to get data acknowledged between two flushes.
 _BETWEEN_FLUSHES = 3
+#: Within this many network hops, the followers have fetched all records and wait at the leader again.
+_REPLICATION_HOPS = 10
 
 
 class NotWorstError(Exception):
@@ -76,7 +85,7 @@ class ScriptedRun:
         self._cluster = self._driver.cluster
         self._copies = Copies(self._cluster, GROUPS[0], PARTITION)
         self._clients = Clients(self._driver, self._copies, self._producer, self._waits)
-        self._hop_us = self._clients.hop_us
+        self._replication_us = _REPLICATION_HOPS * self._clients.hop_us
         #: Node ids by position.
         self._ids: list[int] = []
         #: Position -> its faults that are not repaired, in the order in which the nodes failed.
@@ -90,33 +99,14 @@ class ScriptedRun:
         self.overtaken: int | None = None
 
     def outcome(self, scenario: Scenario, returns_first: int | None = None, together: bool = False) -> FailureOutcome:
+        """Inject the scenario's faults, repair the nodes, and return what was lost and how long the outages were.
+
+        returns_first: the position of the broker that is repaired before the other brokers.
+        together: the members of the quorum that have lost their disks return at once, before all other nodes.
+        """
         driver = self._driver
         began_us = driver.now_us
-        losing_power = next(
-            (
-                self._ids[hit.position]
-                for hit in scenario.last
-                if hit.kind == POWER and hit.position < self._layout.brokers
-            ),
-            None,
-        )
-        for hit in scenario.earlier:
-            if scenario.is_rolling:
-                # Clients learn of new leaders only from an error.
-                clients = (FIRST, SECOND, CONSUMER) if self._has_groups else (FIRST, SECOND)
-                for client in clients:
-                    self._clients.serves(client, self._waits.resume_us)
-            self._fail([hit], losing_power)
-            if scenario.is_rolling:
-                self._probe()
-                self._repair()
-                if not self._await_recovery():
-                    raise NoEvidenceError("the cluster did not recover during the rolling restart")
-        if scenario.last:
-            if scenario.earlier and scenario.is_settled:
-                self._settle()
-            self._fail(scenario.last, losing_power)
-            self._probe()
+        self._play(scenario)
         found = self._outages(began_us)
         if controller_outage_us(found) == UNTIL_REPAIRED_US:
             # An election may still be under way.
@@ -125,11 +115,11 @@ class ScriptedRun:
         writes_us, groups_us = longest_outages_us(found, self._producer.acks)
         had_empty_leader = together and self._repair_empty_majority()
         self._repair(returns_first)
-        outcome = self._read_back(
-            had_empty_leader,
-            writes_us if self._writes_resume else UNTIL_REPAIRED_US,
-            (groups_us if self._groups_resume else UNTIL_REPAIRED_US) if self._has_groups else None,
-        )
+        if not self._writes_resume:
+            writes_us = UNTIL_REPAIRED_US
+        if not self._groups_resume:
+            groups_us = UNTIL_REPAIRED_US
+        outcome = self._read_back(had_empty_leader, writes_us, groups_us if self._has_groups else None)
         outcome.evidence.gap(*driver.skipped)
         return replace(
             outcome,
@@ -196,6 +186,7 @@ class ScriptedRun:
         self._await_recovery()
 
     def _node_ids(self, active: int) -> list[int]:
+        """Return the node at each position. The elected nodes get their positions, and the others fill the rest."""
         cluster, layout = self._cluster, self._layout
         roles = cluster.roles()
         ids = {active: roles["active-controller"][0]}
@@ -210,6 +201,32 @@ class ScriptedRun:
         return [ids[position] for position in sorted(ids)]
 
     # --- during the failure ---------------------------------------------------------------------------------------
+
+    def _play(self, scenario: Scenario) -> None:
+        on_brokers = [hit for hit in scenario.last if hit.position < self._layout.brokers]
+        losing_power = next((self._ids[hit.position] for hit in on_brokers if hit.kind == POWER), None)
+        for hit in scenario.earlier:
+            if scenario.is_rolling:
+                self._fail_and_repair(hit, losing_power)
+            else:
+                self._fail([hit], losing_power)
+        if scenario.last:
+            if scenario.earlier and scenario.is_settled:
+                self._settle()
+            self._fail(scenario.last, losing_power)
+            self._probe()
+
+    def _fail_and_repair(self, hit: Hit, losing_power: int | None) -> None:
+        """Take one step of a rolling restart."""
+        # Clients learn of new leaders only from an error.
+        clients = (FIRST, SECOND, CONSUMER) if self._has_groups else (FIRST, SECOND)
+        for client in clients:
+            self._clients.serves(client, self._waits.resume_us)
+        self._fail([hit], losing_power)
+        self._probe()
+        self._repair()
+        if not self._await_recovery():
+            raise NoEvidenceError("the cluster did not recover during the rolling restart")
 
     def _probe(self) -> None:
         """Find out whether writes and commits resume while the nodes are down."""
@@ -265,8 +282,7 @@ class ScriptedRun:
             target = {"role": "node", "id": self._cluster.client_ids[LATE]}
             held = driver.inject([{"kind": "one-way", "direction": "in", "target": target}])
             driver.send(LATE, self._clients.write())
-        # Followers finish fetching what came before, and wait at the leader again.
-        driver.sleep(10 * self._hop_us)
+        driver.sleep(self._replication_us)
         self._clients.write_pair()
         return held
 
@@ -278,26 +294,26 @@ class ScriptedRun:
             or config.log_flush_interval_us is not None
             or any(name.startswith("flush.") for name in self._spec.topic_config)
         )
-        attempts = range(_BETWEEN_FLUSHES * flushes)
+        if not flushes:
+            return
         if self._has_groups:
-            for _ in attempts:
+            for _ in range(_BETWEEN_FLUSHES):
                 if copies.commit_record in copies.only_in_page_cache(broker) or not self._clients.commit():
                     break
-        if flushes and self._has_groups:
             # The commits have given the followers time to fetch.
-            driver.sleep(10 * self._hop_us)
+            driver.sleep(self._replication_us)
             self._clients.write_pair()
-        for _ in attempts:
+        for _ in range(_BETWEEN_FLUSHES):
             if copies.acknowledged[-1] in copies.only_in_page_cache(broker):
                 break
             # An odd number of records, so that every second attempt misses a flush after every second record.
-            driver.sleep(10 * self._hop_us)
+            driver.sleep(self._replication_us)
             if not driver.is_idle(FIRST) or not is_ok(
                 driver.call(FIRST, self._waits.answer_us, self._clients.write(confirmed=True))
             ):
                 break
             if self._producer.acks != "all":
-                driver.sleep(10 * self._hop_us)
+                driver.sleep(self._replication_us)
                 self._clients.write_pair()
 
     def _inject(self, hits: Sequence[Hit]) -> None:
@@ -383,20 +399,10 @@ class ScriptedRun:
         evidence.check("acknowledged records", len(acknowledged))
         if not acknowledged:
             evidence.gap(NOTHING_ACKNOWLEDGED)
-        evidence.check("committed offsets", self._has_groups)
+        evidence.check("committed offsets", 1 if self._has_groups else 0)
         outcome = FailureOutcome(evidence, writes_us=writes_us, groups_us=groups_us, copies=copies.fewest)
         if had_empty_leader or not self._knows_topic():
-            records, offsets = (
-                max(DataLoss.METADATA, self._loss(names)) for names in (acknowledged, [copies.commit_record])
-            )
-            return replace(
-                outcome,
-                records=records,
-                offsets=offsets if self._has_groups else None,
-                writes_us=PERMANENT_US,
-                groups_us=PERMANENT_US if self._has_groups else None,
-                example="the quorum has lost its metadata or its majority, and Kafka cannot serve any topic",
-            )
+            return self._without_metadata(outcome)
         limit_us = self._waits.resume_us
         read = driver.call(ADMIN, limit_us, {"f": "final-read", "topic": TOPIC, "partition": 0})
         if not is_recovered or not isinstance(read, FinalRead) or read.type != OK:
@@ -409,6 +415,19 @@ class ScriptedRun:
             outcome, records=self._loss(found.lost), duplicates=found.has_duplicates, example=self._example(found.lost)
         )
         return self._with_offsets(outcome) if self._has_groups else outcome
+
+    def _without_metadata(self, outcome: FailureOutcome) -> FailureOutcome:
+        if self._has_groups:
+            offsets = max(DataLoss.METADATA, self._loss([self._copies.commit_record]))
+            outcome = replace(outcome, offsets=offsets, groups_us=PERMANENT_US)
+        else:
+            outcome = replace(outcome, offsets=None, groups_us=None)
+        return replace(
+            outcome,
+            records=max(DataLoss.METADATA, self._loss(self._copies.acknowledged)),
+            writes_us=PERMANENT_US,
+            example="the quorum has lost its metadata or its majority, and Kafka cannot serve any topic",
+        )
 
     def _with_offsets(self, outcome: FailureOutcome) -> FailureOutcome:
         copies = self._copies

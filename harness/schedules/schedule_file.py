@@ -3,6 +3,9 @@
 A file has a list of faults, or an object with that list as `faults` and optionally a `mode`. The faults may use the
 short forms of `nemesis.core.spellings`. The object may also have a `workload` and its `duration`, so that the run does
 not depend on what a seed generates.
+
+A hand-written fault is `asked`: it is injected even if it destroys data, and the run is UNKNOWN without it. A generated
+one has `draws`, and one that no cluster survives is `beyond`. Only the spec of a run on real servers has a `target`.
 """
 
 from dataclasses import replace
@@ -59,10 +62,13 @@ def given_schedule(given: Path) -> GivenSchedule:
         near = nearest(given.stem, known)
         hint = f"did you mean {near[0]}?" if near else f"the examples are {', '.join(known)}"
         raise InputError(f"--schedule {given}: there is no such file, and no example of that name; {hint}")
-    path = run_file(given, SPEC) if given.is_dir() else given if given.exists() else known[str(given)]
+    path = given if given.exists() else known[str(given)]
+    if path.is_dir():
+        path = run_file(path, SPEC)
     data, source = read_json(path), str(path)
     check_field_names(data, source)
-    check_faults(faults := read_schedule(data, source), source)
+    faults = read_schedule(data, source)
+    check_faults(faults, source)
     return GivenSchedule(data, source, faults if is_spec(data) else asked(faults), not given.exists())
 
 

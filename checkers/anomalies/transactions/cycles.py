@@ -132,7 +132,7 @@ class _Component:
         doubled: Adjacency = {}
         for before, out in self._adjacency(WW | WR | self.order).items():
             by_rw = self._graph.is_junction(before)
-            doubled[2 * before] = doubled[2 * before + 1] = [2 * after + by_rw for after in out]
+            doubled[2 * before] = doubled[2 * before + 1] = [2 * after + (1 if by_rw else 0) for after in out]
         jumps = [(2 * before, 2 * after + 1) for before, after in self._anti_dependencies()]
         for before, after in jumps:
             doubled[before] = [*doubled.get(before, ()), after]

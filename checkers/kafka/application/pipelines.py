@@ -319,9 +319,12 @@ class Pipeline:
     def _skipped(self) -> Damage | None:
         """Return the inputs that were passed without an output. Inputs that were not reached are a gap."""
         missing = [name for name in self._inputs if name not in self._outputs and not self._has_expired(name)]
-        records = filter(None, (self._inputs[name][0] for name in missing[:1]))
-        is_explained = not missing or any(blame.has_expired_unread(self._reader, record) for record in records)
-        if why := incomplete_output(self._reader, self._sinks) or (None if is_explained else self._mismatch(missing)):
+        why = incomplete_output(self._reader, self._sinks)
+        if missing and not why:
+            first = self._inputs[missing[0]][0]
+            if first is None or not blame.has_expired_unread(self._reader, first):
+                why = self._mismatch(missing)
+        if why:
             self.gaps.append(why)
             return None
         passed = self._passed(missing) if self._sources else self._dropped(missing)

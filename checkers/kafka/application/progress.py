@@ -61,6 +61,8 @@ _FINAL_ERRORS = frozenset(
 class Progress:
     """What is known about the application's progress at `now_us`.
 
+    reader: has the application's requests, and the `facts` about how it was run and how it ended.
+    standings: for each consumer group, how many records it has `left`, and its `advances`: the steps past records.
     has_ended: it is not running any more.
     stalls: the violations.
     gaps: the work that was left without a violation.
@@ -94,7 +96,8 @@ class Progress:
         self.healed_us = max((end_of(one, self.reader) for one in windows), default=0)
         self.limit_us = limit_us(self.reader)
         for group in self.reader.groups.values():
-            self.standings.append(standing := standing_of(self.reader, group, self.now_us, self.healed_us))
+            standing = standing_of(self.reader, group, self.now_us, self.healed_us)
+            self.standings.append(standing)
             if standing.left:
                 self._check_group(standing)
             elif self.healed_us:
@@ -176,39 +179,46 @@ class Progress:
         self.stalls.append((CONSUMER_PROGRESS, damage))
 
     def _check_group(self, standing: Standing) -> None:
+        """Decide what it means that a group has records left: nothing certain, a note, a violation or a gap."""
         facts, group = self.reader.facts, standing.group
         left = f"group {group.name} had {count(standing.left, 'record')} left"
         has_quit = standing.left_us is not None
-        has_gone_on = self._has_gone_on(standing) or (standing.left_us or self.now_us) < self.began_us
-        is_unseen = (
-            not group.has_tried_to_commit
-            and standing.is_delivered
-            and not (standing.is_looping or self.lacks_output(standing))
-        )
+        was_gone_before_fault = (standing.left_us or self.now_us) < self.began_us
+        has_gone_on = self._has_gone_on(standing) or was_gone_before_fault
+        may_be_done = self._may_be_done_without_commits(standing)
         since_us = self._stalled_since_us(standing)
         is_late = self.now_us - since_us >= self.limit_us
-        must_go_on = facts.was_stopped or facts.must_catch_up or facts.is_service
-        if is_unseen and not (has_quit and must_go_on) and (must_go_on or not has_gone_on):
+        if facts.was_stopped or facts.must_catch_up or facts.is_service:
+            # A service must keep its consumers, and read all records.
+            is_unseen = may_be_done and not has_quit
+            has_ended_on_purpose = False
+        else:
+            # A test may read a few records after the fault, and then end.
+            is_unseen = may_be_done and not has_gone_on
+            has_ended_on_purpose = has_gone_on and not standing.is_looping and (has_quit or may_be_done or not is_late)
+        has_exited_cleanly = self.has_ended and not facts.was_stopped and not facts.has_failed
+        if is_unseen:
             self.unseen.append(standing)
-        elif not must_go_on and has_gone_on and not standing.is_looping and (has_quit or is_unseen or not is_late):
-            self.notes.append(Note.of(NoteKind.WORK_LEFT, standing.group.name, f"{left} when the application ended"))
+        elif has_ended_on_purpose:
+            self.notes.append(Note.of(NoteKind.WORK_LEFT, group.name, f"{left} when the application ended"))
         elif is_late:
             self._stall(standing, f"made no progress {self._waited(since_us)}")
-        elif facts.must_catch_up and self.has_ended and not (facts.was_stopped or facts.has_failed or is_unseen):
+        elif facts.must_catch_up and has_exited_cleanly and not may_be_done:
             self._stall(standing, "had not caught up when the application exited")
         elif facts.was_stopped and not facts.must_catch_up and self._is_working(standing):
-            self.notes.append(
-                Note.of(
-                    NoteKind.WORK_LEFT,
-                    standing.group.name,
-                    f"{left}, and was still working when the application was stopped",
-                )
-            )
+            note = f"{left}, and was still working when the application was stopped"
+            self.notes.append(Note.of(NoteKind.WORK_LEFT, group.name, note))
         else:
             idle = "" if has_gone_on else ", and had made no progress since the last fault"
             limit = rough_duration(self.limit_us)
             wait = f"; use --until-caught-up, which waits for progress for {limit} (--recover-within)"
             self.gaps.append(f"{left} when the run ended{idle}{'' if facts.has_failed else wait}")
+
+    def _may_be_done_without_commits(self, standing: Standing) -> bool:
+        """Whether a group that never commits has fetched all records, and nothing shows unfinished work."""
+        if standing.group.has_tried_to_commit or not standing.is_delivered:
+            return False
+        return not standing.is_looping and not self.lacks_output(standing)
 
     def lacks_output(self, standing: Standing) -> bool:
         """Whether a pipeline has fewer outputs than inputs. That shows unfinished work where no commit does."""
@@ -229,10 +239,11 @@ class Progress:
 
     def _writes_us(self, standing: Standing) -> list[int]:
         """Return when the writes of a group that never commits were acknowledged. They show that it goes on."""
-        instances = () if standing.group.has_tried_to_commit or standing.is_looping else standing.group.instances
+        if standing.group.has_tried_to_commit or standing.is_looping:
+            return []
         return [
             send.answer.time_us
-            for instance in instances
+            for instance in standing.group.instances
             for send in self._sends_of(instance)
             if send.answer is not None and send.is_acknowledged
         ]
@@ -242,7 +253,9 @@ class Progress:
         joined_us = standing.group.membership[0].time_us if standing.group.membership else 0
         due_us = max(self.healed_us, standing.arrival_us, joined_us)
         steps_us = [one.time_us for one in standing.advances if one.arrival_us <= due_us]
-        return max([due_us, *steps_us, *(self._writes_us(standing) if standing.left_us is None else [])])
+        if standing.left_us is None:
+            steps_us += self._writes_us(standing)
+        return max([due_us, *steps_us])
 
     def _is_working(self, standing: Standing) -> bool:
         times_us = sorted({one.time_us for one in standing.advances if self.healed_us < one.time_us <= self.now_us})

@@ -2,6 +2,11 @@
 
 An output has the key of its input, and the name of its transaction as its value. A transaction whose end was not
 reported may be committed or not; either way, each input must have one output.
+
+The pipeline is a *driver*: a program that copies INPUT to OUTPUT with the library under test, and prints when it begins
+and ends a transaction. `reports` has those lines, and `reports.wire` the requests and logs that the cluster saw. An
+`Identity` is a record's key and value. The result has the number of comparisons and the findings of each rule, and the
+*gaps*: the reasons why something could not be checked.
 """
 
 from collections.abc import Iterator
@@ -42,14 +47,16 @@ def compare_transactions(reports: Reports, end: Event) -> Comparison:
     for rule, is_committed in ((rules.VISIBLE, True), (rules.INVISIBLE, False)):
         ended = [one for one in reports.transactions.values() if one.end and one.end.is_committed == is_committed]
         result.compared[rule] = len(ended)
-        if wrong := list(_contradicted(ended, visible)):
-            result.findings.append((rule, _damage(reports, *wrong[0], len(wrong) - 1)))
+        if contradicted := list(_contradicted(ended, visible)):
+            begin, reported_end, wrong = contradicted[0]
+            result.findings.append((rule, _damage(reports, begin, reported_end, wrong, more=len(contradicted) - 1)))
     return result
 
 
 def _contradicted(
     transactions: list[Transaction], visible: set[Identity]
 ) -> Iterator[tuple[DriverBegin, DriverEnd, list[Identity]]]:
+    """Yield each transaction whose reported end is false, with its records that are wrongly missing or visible."""
     for begin, end in transactions:
         assert end is not None
         outputs: list[Identity] = [(one, begin.content) for one in begin.ids]

@@ -191,25 +191,28 @@ class ClientMetadata(BaseChecker):
         self._check(appends, names, end)
         return resolved
 
-    def _interval(self, record: _Record) -> tuple[Event, Event, bool] | None:
-        """Return the two events between which the record was written, and whether its write is indeterminate."""
-        known = self._writes.get((record.f, record.key), ())
-        writes = [write for write in known if _may_be(write, record)] or [
-            write for write in known if _may_be_first_copy(write, record) or _may_be_late_attempt(write, record)
-        ]
+    def _successful_authors(self, record: _Record, writes: list[_Write]) -> list[_Write]:
+        """Return those of the matching writes that succeeded, or none if a success does not date the record."""
         succeeded = [write for write in writes if write.success is not None]
         if record.f == "delete-topic" and self._with_zookeeper:
             succeeded = succeeded[:1]
         if record.f == "alter-config" and any(
             write.success is None and write.invocation.index < record.committed.index for write in writes
         ):
-            # An indeterminate write may have set the same value again.
-            succeeded = []
-        if len(succeeded) > 1 and not any(_may_be(write, record) for write in known):
-            # The first attempt of any of these writes may have caused it.
-            succeeded = []
+            return []  # an indeterminate write may have set the same value again
+        if len(succeeded) > 1 and not any(_may_be(write, record) for write in writes):
+            return []  # the first attempt of any of these writes may have caused it
         if any(_may_be_late_attempt(write, record) for write in succeeded):
-            succeeded = []
+            return []
+        return succeeded
+
+    def _interval(self, record: _Record) -> tuple[Event, Event, bool] | None:
+        """Return the two events between which the record was written, and whether its write is indeterminate."""
+        known = self._writes.get((record.f, record.key), ())
+        writes = [write for write in known if _may_be(write, record)] or [
+            write for write in known if _may_be_first_copy(write, record) or _may_be_late_attempt(write, record)
+        ]
+        succeeded = self._successful_authors(record, writes)
         if len(succeeded) == 1 and succeeded[0].success is not None:
             return succeeded[0].invocation, succeeded[0].success, False
         # A record that matches no write comes from an operator, or from a new ZooKeeper-mode controller that finishes a

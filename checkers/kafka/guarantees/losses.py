@@ -161,13 +161,14 @@ def _overwritten_by(missing: Missing) -> Send | None:
 def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader: Event | None) -> Damage:
     (send, place, log), offset = lost[0], lost[0].offset
     assert send.promise is not None
-    verb, acks = "sent" if send.acks == 0 else "acknowledged", "all" if send.acks < 0 else send.acks
+    verb = "sent" if send.acks == 0 else "acknowledged"
+    acks = "all" if send.acks < 0 else send.acks
     where = "" if offset is None else f" at offset {offset}"
     what = (
         f"{partition.key} lost {count(len(lost), f'{verb} record')}. At {seconds(send.promise.time_us)} "
         f"{described(send, place)} was {verb} with acks={acks}{where}. {log.source} {_instead(lost[0])}"
     )
-    records = references([one[:2] for one in lost])
+    records = references([(one.send, one.place) for one in lost])
     if (other := _overwritten_by(lost[0])) is not None:
         assert send.sequenced is not None
         blame = Party.LIBRARY.blamed(
@@ -177,7 +178,9 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
         return Damage(what, blame, send.promise, (*other.events, *send.events), partition.key, records=records)
     if isinstance(leader, ev.LeaderStart | ev.LeaderSeen):
         what += f". Broker {leader.node} became the leader in epoch {leader.leader_epoch} at {seconds(leader.time_us)}"
-    setting = cause.setting or (None if send.acks == ACKS_ALL or cause == NO_CAUSE else f"acks={send.acks}")
+    setting = cause.setting
+    if setting is None and send.acks != ACKS_ALL and cause != NO_CAUSE:
+        setting = f"acks={send.acks}"
     blame = Party.CLUSTER.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
     others = (*send.events, *(() if leader is None else (leader.index,)))
     node = None if leader is None else leader.node

@@ -24,6 +24,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.metadata_view import NO_LEADER_CHANGE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
@@ -64,8 +65,6 @@ BOOTSTRAP = Rule(
     "KAFKA-20839",
     modes=WITH_QUORUM,
 )
-#: The leader in a PartitionChangeRecord that does not change it.
-_NO_LEADER_CHANGE = -2
 
 
 @dataclass(slots=True)
@@ -345,7 +344,7 @@ class MetadataConsistency(BaseChecker):
             )
             return
         epochs.partition += 1
-        if fields.get("leader", _NO_LEADER_CHANGE) != _NO_LEADER_CHANGE:
+        if fields.get("leader", NO_LEADER_CHANGE) != NO_LEADER_CHANGE:
             epochs.leader += 1
 
     def _name(self, topic_id: str, partition: int) -> str:

@@ -223,6 +223,7 @@ class Liveness(RecoveryChecker):
         return True
 
     def _check_quorum(self) -> None:
+        """Check that all voters follow one leader in the highest epoch, and that this is the active controller."""
         self.compared(LEADER_ELECTED)
         voters = self._present_voters()
         if not voters:
@@ -231,25 +232,29 @@ class Liveness(RecoveryChecker):
         epoch = max((rafts[voter].epoch for voter in voters if voter in rafts), default=-1)
         leaders = [node for node, raft in rafts.items() if raft.state == "leader" and raft.epoch == epoch]
         leader = leaders[0] if len(leaders) == 1 else None
-        others = [
-            f"{voter} ({raft.state}, epoch {raft.epoch}, leader {raft.leader})" if raft else f"{voter} (not running)"
-            for voter in voters
-            if not (raft := rafts.get(voter)) or leader is None or (raft.epoch, raft.leader) != (epoch, leader)
-        ]
-        leads = f"{'no voter' if leader is None else f'node {leader}'} leads the metadata quorum in epoch {epoch}"
-        if others:
+        not_following = []
+        for voter in voters:
+            raft = rafts.get(voter)
+            if raft is None:
+                not_following.append(f"{voter} (not running)")
+            elif leader is None or (raft.epoch, raft.leader) != (epoch, leader):
+                not_following.append(f"{voter} ({raft.state}, epoch {raft.epoch}, leader {raft.leader})")
+        who = "no voter" if leader is None else f"node {leader}"
+        leads = f"{who} leads the metadata quorum in epoch {epoch}"
+        if not_following:
             self.report_unrecovered(
                 LEADER_ELECTED,
-                f"{leads}, and these voters do not follow: {', '.join(others)}",
+                f"{leads}, and these voters do not follow: {', '.join(not_following)}",
                 details=Details(nodes=() if leader is None else (leader,)),
             )
         elif leader not in voters:
             what = f"{leads}, but is not among the voters {voters}. It was removed, and should have resigned"
             self.report_unrecovered(LEADER_ELECTED, what, node=leader)
-        claim = None if leader is None else self.state.timeline.node(leader).now.claim
-        if leader is not None:
-            self.compared(CONTROLLER)
-        if leader is not None and (claim is None or claim.controller_epoch != epoch):
+        if leader is None:
+            return
+        self.compared(CONTROLLER)
+        claim = self.state.timeline.node(leader).now.claim
+        if claim is None or claim.controller_epoch != epoch:
             what = f"{leads}, but its controller is not active in that epoch, so the cluster has no controller"
             self.report_unrecovered(CONTROLLER, what, node=leader)
 

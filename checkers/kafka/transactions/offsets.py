@@ -42,13 +42,17 @@ class _Commit(NamedTuple):
     """An accepted offset or a tombstone.
 
     position: (coordinator epoch, record offset).
-    record: in a transaction.
+    record: the offset's record in the log, if a transaction wrote it. Its `ended_by` has the markers that followed.
     """
 
     position: tuple[int, int]
     offset: int
     event: Event
     record: Appended | None = None
+
+    @property
+    def coordinator_epoch(self) -> int:
+        return self.position[0]
 
     @property
     def may_be_visible(self) -> bool:
@@ -123,7 +127,7 @@ class TransactionalOffsets(TransactionChecker):
     def _check(self, partition: str, offset: int, invocation: ev.OffsetFetch, event: ev.OffsetFetch) -> None:
         self.compared(STABLE)
         epoch, known = event.coordinator_epoch, self._commits.get((event.key, partition), ())
-        commits = [each for each in known if each.position[0] <= epoch]
+        commits = [each for each in known if each.coordinator_epoch <= epoch]
         got = "no offset" if offset == NONE_COMMITTED else f"offset {offset}"
         words = f"At {seconds(event.time_us)} group {event.key} fetched {got} for {partition}"
         matching = [each for each in commits if each.offset == offset]
@@ -135,33 +139,14 @@ class TransactionalOffsets(TransactionChecker):
         if not invocation.require_stable:
             return
         if any(each.record and epoch < _replicating_epoch(each.record, invocation) < NEVER for each in known):
+            # A later coordinator has replicated a commit that this one need not know, so the check is not complete.
             self.withdraw(STABLE, NOT_YET_DUE)
         for commit in reversed(commits):
-            record = commit.record
-            if record is None or _replicating_epoch(record, invocation) > epoch:
+            if commit.record is None or _replicating_epoch(commit.record, invocation) > epoch:
                 continue
             later = [each for each in commits if each.position > commit.position]
-            if not record.ended_by and all(each.offset != NONE_COMMITTED for each in later):
-                self._report(
-                    f"{words} with requireStable, although offset {commit.offset} was pending in an open "
-                    "transaction. The coordinator must answer UNSTABLE_OFFSET_COMMIT",
-                    commit,
-                    event,
-                    partition,
-                )
-                return
-            if (
-                record.ended_by
-                and all(marker.verdict == COMMIT for marker in record.ended_by)
-                and not any(each.offset == offset and each.may_be_visible for each in (commit, *later))
-            ):
-                self._report(
-                    f"{words} with requireStable, although a transaction had committed offset "
-                    f"{commit.offset} later in the log",
-                    commit,
-                    event,
-                    partition,
-                )
+            if (why := _why_not_stable(offset, commit, later)) is not None:
+                self._report(f"{words} with requireStable, although {why}", commit, event, partition)
                 return
 
     def _report(self, words: str, commit: _Commit, event: Event, partition: str) -> None:
@@ -177,6 +162,28 @@ class TransactionalOffsets(TransactionChecker):
             cause=cause,
             details=Details(keys=(partition,)),
         )
+
+
+def _why_not_stable(offset: int, commit: _Commit, later: list[_Commit]) -> str | None:
+    """Say why a fetch with requireStable must not return this offset, or return None.
+
+    commit: one of a transaction, which the coordinator must know.
+    later: the commits that follow it in the log.
+    """
+    assert commit.record is not None
+    markers = commit.record.ended_by
+    if not markers:
+        if any(each.offset == NONE_COMMITTED for each in later):
+            return None  # a tombstone has deleted the pending offset
+        return (
+            f"offset {commit.offset} was pending in an open transaction. "
+            "The coordinator must answer UNSTABLE_OFFSET_COMMIT"
+        )
+    is_committed = all(marker.verdict == COMMIT for marker in markers)
+    is_recent_enough = any(each.offset == offset and each.may_be_visible for each in (commit, *later))
+    if is_committed and not is_recent_enough:
+        return f"a transaction had committed offset {commit.offset} later in the log"
+    return None
 
 
 def _replicating_epoch(record: Appended, invocation: Event) -> int:

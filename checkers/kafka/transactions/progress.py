@@ -228,27 +228,14 @@ class TransactionProgress(AfterFaults):
         )
 
     def _check_hanging(self, partition: str, final: FinalReadCommitted, heal: Event) -> None:
-        """A transaction may stay open until its timeout, unless a successor was initialised before the read."""
+        """Report a final read that stopped before the high watermark, unless a transaction may still be open there."""
         history, read = self.state.transactions, final.call
         writers = [each for each in history.all if partition in each.partitions]
         owners = _senders(writers, partition, final.held_at)
         candidates = owners or _senders(writers, partition, (None,))
-        cleanup_us = self.header.timing.get(CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US)
-        for transaction in candidates:
-            calls = [call for call in history.initialised if call.completion.key == transaction.id]
-            timeout_us = max((call.completion.timeout_us for call in calls), default=0)
-            due_us = max(transaction.completion.time_us, self.late_us or 0) + timeout_us + 2 * cleanup_us
-            due_us += self.state.faults.clock_error_us
-            is_ended = transaction.completion.type == OK or any(
-                transaction.completion.index < call.invocation.index and call.completion.index < read.invocation.index
-                for call in calls
-            )
-            may_be_open = not is_ended and read.completion.time_us < due_us
-            if may_be_open or transaction.completion.index > read.invocation.index:
-                self.withdraw(HANGING, causes.NOT_YET_DUE)
-                return
+        is_too_early = any(self._may_be_open(each, final) for each in candidates)
         is_held = not owners and any(self._may_hold(each, partition, final) for each in history.open)
-        if is_held or read.invocation.index < heal.index:
+        if is_too_early or is_held or read.invocation.index < heal.index:
             self.withdraw(HANGING, causes.NOT_YET_DUE)
             return
         owner = f" The record there belongs to the {candidates[0]}." if len(candidates) == 1 else ""
@@ -260,6 +247,22 @@ class TransactionProgress(AfterFaults):
         shown, ids = list(candidates[0].events if candidates else ()), [each.id for each in candidates or writers]
         since = min([read.invocation, *(each.invocation for each in candidates)])
         self.report_stuck(HANGING, message, read.completion, shown, partition, self.why_stuck(ids, [partition], since))
+
+    def _may_be_open(self, transaction: Transaction, final: FinalReadCommitted) -> bool:
+        """A transaction may stay open until its timeout, unless a successor was initialised before the read."""
+        read, end = final.call, transaction.completion
+        if end.index > read.invocation.index:
+            return True
+        inits = [call for call in self.state.transactions.initialised if call.completion.key == transaction.id]
+        has_successor = any(
+            end.index < call.invocation.index and call.completion.index < read.invocation.index for call in inits
+        )
+        if end.type == OK or has_successor:
+            return False
+        timeout_us = max((call.completion.timeout_us for call in inits), default=0)
+        cleanup_us = self.header.timing.get(CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US)
+        aborted_by_us = max(end.time_us, self.late_us or 0) + timeout_us + 2 * cleanup_us
+        return read.completion.time_us < aborted_by_us + self.state.faults.clock_error_us
 
     def _may_hold(self, invocation: Event, partition: str, final: FinalReadCommitted) -> bool:
         """Whether a transaction that never completed may have written the record at the last stable offset.

@@ -58,7 +58,7 @@ class Status(NamedTuple):
     has_recovered: the faults have ended, and it has caught up or is working again.
     is_back: the faults have ended, and each group has all its members and has moved on since.
     behind: the instances of the groups that have records left; all if there is no such group.
-    is_starting: as that of `Progress`.
+    is_starting: a fault has hit the start of a consumer, which still has time to fetch all its partitions.
     is_drained: no group that commits has records left.
     awaits_fault: one that was asked for has not begun.
     time_us: when it was taken.
@@ -90,7 +90,11 @@ class ProgressWatch:
             facts = replace(facts, was_stopped=course.deployment.runs_until_stopped)
             header = execution.header.updated(Header(application=facts.to_data()))
         self._reader = ApplicationReader(header, SharedState(header, Policy(header)))
-        self._events = self._inputs = self._active_us = 0
+        #: How many of the cluster's events and inputs have been read.
+        self._events = self._inputs = 0
+        #: When the application last read, wrote or got partitions; 0 if it never has.
+        self._active_us = 0
+        #: Since when it has had no work left; None while it has some.
         self._done_us: int | None = None
         #: When the faults that have begun end, as of the last look; 0 without any.
         self.healed_us = 0
@@ -216,16 +220,12 @@ class ProgressWatch:
         if awaited is None and not (self._active_us and has_all_logs):
             awaited = "waiting for the application to read or write"
         self._done_us = (self._done_us or now_us) if awaited is None else None
-        quiet_us = now_us - max(self._active_us, healed_us)
         has_offsets = bool(standings) and all(one.partitions and one not in progress.unseen for one in standings)
         wanted_us = self._required_quiet_us(progress, standings, has_offsets)
         if awaited is None and self._owes_output(now_us):
             wanted_us = max(wanted_us, progress.limit_us)
         if next_fault_us is not None:
             wanted_us = max(wanted_us, _PATIENCE_US)
-        is_done = self._done_us is not None and (
-            quiet_us >= wanted_us or (has_offsets and now_us - self._done_us >= max(wanted_us, _PATIENCE_US))
-        )
         quiet = f"it counts as done after {rough_duration(wanted_us)} without a read or a write"
         is_working = healed_us <= now_us and not progress.gaps and not reader.facts.pipelines
         self.healed_us = max(ends_us, default=0)
@@ -233,7 +233,7 @@ class ProgressWatch:
             self._back_from_us = healed_us
         instances = [instance for one in behind for instance in one.group.instances]
         return Status(
-            is_caught_up=is_done,
+            is_caught_up=self._has_settled(now_us, healed_us, wanted_us, has_offsets),
             is_stalled=bool(progress.stalls),
             words=awaited or quiet,
             has_recovered=is_working or awaited is None,
@@ -245,6 +245,15 @@ class ProgressWatch:
             limit_us=progress.limit_us,
             behind=instances or range(len(reader.facts.hosts)),
         )
+
+    def _has_settled(self, now_us: int, healed_us: int, wanted_us: int, has_offsets: bool) -> bool:
+        """Whether no work is left, and the application has been quiet for `wanted_us` since the faults ended."""
+        if self._done_us is None:
+            return False
+        if now_us - max(self._active_us, healed_us) >= wanted_us:
+            return True
+        # One that writes heartbeats is never quiet, so only its offsets can show that it is done.
+        return has_offsets and now_us - self._done_us >= max(wanted_us, _PATIENCE_US)
 
     def _owes_output(self, now_us: int) -> bool:
         """Whether a request has succeeded, and has no output yet. If none has, the ids are probably not the same."""

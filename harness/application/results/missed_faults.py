@@ -35,29 +35,18 @@ from fencepost.nemesis.core.events import EXITED
 
 def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], list[Gap]]:
     """Return the scenarios that did not happen, and the gaps: for these, and for other faults that had no effect."""
-    events, faults = execution.recorder.events, execution.spec.faults or []
-    ended = {event.ended for event in events if isinstance(event, EndedEarly)}
-    injected = injected_faults(events)
-    unmet = {
-        index for index, fault in enumerate(faults) if index not in (ended if _must_end_early(fault) else injected)
-    }
-    missed = [
-        name
-        for name, indexes in course.scenarios
-        if any("draws" not in faults[index] for index in unmet.intersection(indexes))
-        or not SCENARIOS[name].has_happened(_of_instances(events, course.aimed.get(indexes.start)))
-    ]
+    events, unmet = execution.recorder.events, _unmet_faults(execution)
+    missed = []
+    for name, indexes in course.scenarios:
+        aimed_at = course.aimed.get(indexes.start)
+        if unmet.intersection(indexes) or not SCENARIOS[name].has_happened(_of_instances(events, aimed_at)):
+            missed.append(name)
     reasons = [f"the scenario {name} did not happen: the application must {SCENARIOS[name].needs}" for name in missed]
     if why_shut_out(execution, course.used_apis):
         reasons.clear()  # that is the reason, and has its own gap
     reasons += missed_processes(execution, course)
-    others = (unmet & injected).difference(*(indexes for _, indexes in course.scenarios))
-    reasons += [f"fault {index} never reached its until" for index in sorted(others) if "draws" not in faults[index]]
-    reasons += [
-        f"fault {index}, {faults[index]['kind']}, was not injected: {why}"
-        for index in sorted(unmet.difference(injected, course.refused, *(indexes for _, indexes in course.scenarios)))
-        if "draws" not in faults[index] and (why := unknown_partition(execution, faults[index]))
-    ]
+    in_scenarios = {index for _, indexes in course.scenarios for index in indexes}
+    reasons += _why_unmet(unmet - in_scenarios, execution, course)
     if _has_missed_all_faults(execution, course.first_event):
         reasons.append(
             "all faults had ended before the application connected; let them last longer, or wait for a "
@@ -65,6 +54,29 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
         )
     missed += sorted(idle_scenarios(execution, course).difference(missed))
     return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
+
+
+def _unmet_faults(execution: WireExecution) -> set[int]:
+    """Return the indexes of the faults that the user asked for, and that never began or never reached their `until`."""
+    events = execution.recorder.events
+    ended = {event.ended for event in events if isinstance(event, EndedEarly)}
+    injected = injected_faults(events)
+    unmet = set()
+    for index, fault in enumerate(execution.spec.faults or []):
+        met = ended if _must_end_early(fault) else injected
+        if index not in met and "draws" not in fault:
+            unmet.add(index)
+    return unmet
+
+
+def _why_unmet(indexes: set[int], execution: WireExecution, course: Course) -> list[str]:
+    """Return a sentence for each of these faults that never reached its `until`, or that names no real partition."""
+    faults, injected = execution.spec.faults or [], injected_faults(execution.recorder.events)
+    reasons = [f"fault {index} never reached its until" for index in sorted(indexes & injected)]
+    for index in sorted(indexes.difference(injected, course.refused)):
+        if why := unknown_partition(execution, faults[index]):
+            reasons.append(f"fault {index}, {faults[index]['kind']}, was not injected: {why}")
+    return reasons
 
 
 def _must_end_early(fault: Mapping[str, Any]) -> bool:
@@ -155,20 +167,19 @@ def why_not_connected(execution: WireExecution, course: Course, was_started: boo
     return NotConnected(words, quoted)
 
 
+def _first_connection_us(execution: WireExecution, setup_us: int) -> int:
+    """Return when the application first connected after the setup, or 0."""
+    for one in execution.inputs:
+        if one.kind == Kind.OPEN and one.time_us > setup_us and one.connection not in execution.gateway.own_connections:
+            return one.time_us
+    return 0
+
+
 def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:
     """Whether faults were injected, and the last of them ended before the application's first connection."""
     events = execution.recorder.events
     setup_us = events[first_event - 1].time_us if first_event else 0
-    opened_us = next(
-        (
-            one.time_us
-            for one in execution.inputs
-            if one.kind == Kind.OPEN
-            and one.time_us > setup_us
-            and one.connection not in execution.gateway.own_connections
-        ),
-        0,
-    )
+    opened_us = _first_connection_us(execution, setup_us)
     heals_us = [one.time_us for one in execution.inputs if one.kind == Kind.END_FAULTS]
     faults, ends_us = execution.spec.faults or [], dict[int, int]()
     for event in events[first_event:]:

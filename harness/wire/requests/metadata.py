@@ -170,7 +170,9 @@ def handle_describe_topic_partitions(call: Call) -> None:
         return
     topics: list[Values] = []
     left = max(1, min(request.response_partition_limit, _MAX_DESCRIBED_PARTITIONS))
-    for name in names if cursor is None else [name for name in names if name >= cursor.topic_name]:
+    if cursor is not None:
+        names = [name for name in names if name >= cursor.topic_name]
+    for name in names:
         first = cursor.partition_index if cursor is not None and name == cursor.topic_name else 0
         topic = _topic(call, name, with_operations=True)
         partitions = [_with_elr(call, name, partition) for partition in topic.get("partitions", ())[first:]]

@@ -105,6 +105,20 @@ def test_a_string_that_was_put_and_also_appended_does_not_lose_its_put() -> None
     assert linearizable(history, make_model("kv")).verdict == "invalid"
 
 
+def test_nil_is_an_element_of_a_set_like_any_other() -> None:
+    lost = [
+        Operation(0, None, "add", None),
+        Operation(1, 2, "read", None, (None,)),
+        Operation(3, 4, "add", 1),
+        Operation(5, 6, "read", None, (1,)),
+    ]
+    never_added = [Operation(0, 1, "read", None, (None,))]
+    for operations in (lost, never_added):
+        outcome = make_model("set").near_linear(operations, no_limit)
+        assert outcome is not None
+        assert outcome.valid is False
+
+
 def test_a_contradiction_counts_whichever_of_several_appends_is_which() -> None:
     again = [Operation(0, 90, "append", ("x", f"{piece:02};"), process=piece) for piece in range(12) for _ in range(2)]
     history = [

@@ -30,6 +30,9 @@ from fencepost.checkers.linearizability.operation import Operation, Recorded
 from fencepost.histories.foreign.context import WATCH_FILES, ReadContext
 from fencepost.histories.plurals import count
 
+#: An empty store is at revision 1.
+_FIRST_CHANGE = 2
+
 
 class _Times:
     """When the store can have been at each revision, by the operations that have returned.
@@ -41,6 +44,7 @@ class _Times:
         dated = sorted((one.result.revision, one.call, one.ret or 0) for one in returned if one.result.revision)
         self._revisions = [revision for revision, _, _ in dated]
         begin, end = min(one.call for one in returned), max(one.ret or 0 for one in returned)
+        #: For each place in `_revisions`: the latest call before it, and the earliest return from it on.
         self._calls = list(accumulate((call for _, call, _ in dated), max, initial=begin))
         self._returns = list(accumulate((ret for _, _, ret in reversed(dated)), min, initial=end))[::-1]
         asked = [_asked_revision(one) for one in returned if one.result.body != FUTURE]
@@ -71,19 +75,15 @@ def use_revisions(operations: Recorded, reading: ReadContext) -> None:
     # A refusal may be due to a failed compaction, at a revision that no answer shows.
     last = max([times.last, *map(_asked_revision, operations)]) if refused else times.last
     # Each needs a write of its own, so no more of them can be reached than there are operations.
-    others = islice((one for one in range(2, last + 1) if one not in made), len(operations))
-    unexplained: dict[int, dict[Change, None]] = {revision: {} for revision in others}
-    # A wrong read would rule out the right write, and another operation would be blamed. So watches come first.
-    in_watches = {change.revision for change in watched}
-    only_read = [change for change in _read_changes(results) if change.revision not in in_watches]
-    for change in (*watched, *only_read):
-        if change.revision in unexplained:
-            unexplained[change.revision][change] = None
+    others = islice((one for one in range(_FIRST_CHANGE, last + 1) if one not in made), len(operations))
+    unexplained = _changes_seen_at(others, watched, results)
     kept = []
     for operation in operations:
-        if operation.crashed:
-            reading.spend()
-        narrowed = _narrowed(operation, unexplained, times, refused) if operation.crashed else operation
+        if not operation.crashed:
+            kept.append(operation)
+            continue
+        reading.spend()
+        narrowed = _narrowed(operation, unexplained, times, refused)
         if narrowed is None:
             reading.left_out["failed writes without a visible effect"] += 1
         else:
@@ -93,6 +93,20 @@ def use_revisions(operations: Recorded, reading: ReadContext) -> None:
     if seen:
         reading.note(f"watch events and reads of old revisions are checked as {count(len(seen), 'more operation')}")
     operations[:] = [*kept, *seen]
+
+
+def _changes_seen_at(
+    revisions: Iterable[int], watched: dict[Change, str], results: Sequence[Found | StepResult]
+) -> dict[int, dict[Change, None]]:
+    """Return what watches and reads have seen of each of these revisions, as an ordered set of changes."""
+    seen: dict[int, dict[Change, None]] = {revision: {} for revision in revisions}
+    # A wrong read would rule out the right write, and another operation would be blamed. So watches come first.
+    in_watches = {change.revision for change in watched}
+    only_read = [change for change in _read_changes(results) if change.revision not in in_watches]
+    for change in (*watched, *only_read):
+        if change.revision in seen:
+            seen[change.revision][change] = None
+    return seen
 
 
 def _watched(last: int, reading: ReadContext) -> dict[Change, str]:
@@ -111,8 +125,9 @@ def _watched(last: int, reading: ReadContext) -> dict[Change, str]:
 def _narrowed(
     failed: Operation, unexplained: dict[int, dict[Change, None]], times: _Times, refused: Sequence[int]
 ) -> Operation | None:
-    """Return it, or None if no answer can depend on it.
+    """Return the failed operation with the revisions that it may have made, or None if no answer can depend on it.
 
+    unexplained: the revisions that no acknowledged write has made, with what was seen of each.
     refused: the revisions that were said to be compacted.
     """
     request = failed.argument
@@ -163,7 +178,9 @@ def _changes(operation: Operation) -> Iterator[Change]:
 
 def _results(operation: Operation) -> Sequence[Found | StepResult]:
     body = operation.result.body
-    return body.results if isinstance(body, TxnResult) else [body] if isinstance(body, Found) else []
+    if isinstance(body, TxnResult):
+        return body.results
+    return [body] if isinstance(body, Found) else []
 
 
 def _read_changes(results: Iterable[Found | StepResult]) -> Iterator[Change]:
