@@ -149,7 +149,12 @@ def replicas_after(replicas: Replicas, event: ev.Observation, is_down: Callable[
     # A real broker's metadata still lists a dead broker, until that broker's session has expired.
     seen = dict(replicas)
     for node in sorted(event.replicas):
-        role = "" if is_down(node) else LEADER if node == event.node else FOLLOWER
+        if is_down(node):
+            role = ""
+        elif node == event.node:
+            role = LEADER
+        else:
+            role = FOLLOWER
         seen[node] = Replica(role, event, event.leader_epoch, tuple(event.isr) if role == LEADER else ())
     return seen
 

@@ -40,7 +40,12 @@ def release_of(mode: str, option: str | None, in_files: str | None) -> Release:
     """The release of --kafka-version, else that of the files, else the model's. Raises InputError."""
     mode = "zk" if mode == "migration" else mode
     name = (option or in_files or RELEASE_OF_MODE[mode]).strip()
-    source = "--kafka-version" if option else "your cluster's description" if in_files else None
+    if option:
+        source = "--kafka-version"
+    elif in_files:
+        source = "your cluster's description"
+    else:
+        source = None
     match = re.fullmatch(r"[vV]?(\d{1,2})\.(\d{1,2})(?:[.-][0-9A-Za-z.-]{1,20})?", name)
     if match is None or int(match[1]) > _LATEST_MAJOR:
         raise InputError(f"{source} {name}: must be a release of Apache Kafka, such as 3.9 or 4.4.0")

@@ -224,7 +224,12 @@ def _named(subject: Subject, topics: tuple[str, ...]) -> Subject:
 def _in_one_rack(shape: Shape, kind: str | None, state: Replicas) -> tuple[str, ...]:
     """Return the largest rack once for each crowded replica: all, or so many that fewer than the minimum remain."""
     replicas = state.in_sync
-    together = 0 if kind is None else replicas if kind == _CROWDED[0] else state.assigned - state.minimum + 1
+    if kind is None:
+        together = 0
+    elif kind == _CROWDED[0]:
+        together = replicas
+    else:
+        together = state.assigned - state.minimum + 1
     sizes = Counter(rack for rack in shape.racks if rack is not None)
     return tuple(rack for rack, _ in sizes.most_common(1) for _ in range(min(together, replicas)))
 

@@ -176,7 +176,12 @@ class Past(Timeline):
             return f"nothing reached {targets}" if inward else f"nothing that {targets} sent arrived"
         if kind == "slow":
             sends = [source in nodes for source, _ in links]
-            route = "between {} and {}" if len(set(sends)) > 1 else "from {} to {}" if sends[0] else "from {1} to {0}"
+            if len(set(sends)) > 1:
+                route = "between {} and {}"
+            elif sends[0]:
+                route = "from {} to {}"
+            else:
+                route = "from {1} to {0}"
             return f"everything {route.format(targets, self._peers(fault))} took {fault.latency_us / 1_000:g} ms longer"
         return f"{kind} hit {targets}"
 

@@ -283,7 +283,12 @@ def _record(kind: str, record: dict[str, Any]) -> str:
         ]
         return f"{', '.join(changes) or 'a new epoch'} for {partition}"
     if kind == "BrokerRegistrationChangeRecord":
-        change = "shutdown" if record.get("in_controlled_shutdown") else "fencing" if record["fenced"] else "unfencing"
+        if record.get("in_controlled_shutdown"):
+            change = "shutdown"
+        elif record["fenced"]:
+            change = "fencing"
+        else:
+            change = "unfencing"
         return f"the {change} of broker {record['broker_id']}"
     if kind in _RECORDS:
         return _RECORDS[kind].format_map(_Placeholders(record, topic=record_topic(record)))

@@ -136,12 +136,14 @@ def is_bitnamis(top: Any, text: str) -> bool:
         return False
     if any(key in values for key in _FOREIGN_KEYS) or image_of(repository or "").maker is not None:
         return False
-    common = sum(at(values, *keys) is not None for keys in _COMMON_KEYS)
     if any(at(values, *keys) is not None for keys in _OWN_KEYS):
         return True
+    if "configurationOverrides" in values:
+        return False  # a key of Confluent's chart
+    has_common_key = any(at(values, *keys) is not None for keys in _COMMON_KEYS)
     is_about_kafka = "kafka" in text.lower() or any(name in text for name in server_fields())
     has_both = all(at(values, group, "replicaCount") for group in ("controller", "broker")) and "bookkeeper" not in top
-    return "configurationOverrides" not in values and (has_both or (common > 0 and is_about_kafka))
+    return has_both or (has_common_key and is_about_kafka)
 
 
 def read_helm(documents: Sequence[Any], source: str) -> Description:

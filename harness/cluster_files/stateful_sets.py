@@ -271,7 +271,7 @@ def _check_one_cluster(groups: Sequence[_Group]) -> None:
 
 
 def _members(groups: Sequence[_Group]) -> tuple[list[tuple[int, str, Sequence[Property]]], int]:
-    """Number the pods, and count the voters that are not among them.
+    """Return the number, the roles and the settings of each pod, and how many voters are not among them.
 
     Of the pods with the role of a controller, only as many vote as the quorum lists.
     """
@@ -289,11 +289,12 @@ def _members(groups: Sequence[_Group]) -> tuple[list[tuple[int, str, Sequence[Pr
             f"{len(controllers)}; give those of the controllers, too"
         )
     dynamic = [Property(DYNAMIC_QUORUM, "true", origin)] if _BOOTSTRAP in values and _VOTERS not in values else []
-    roles = [
-        roles_of(pod) - ({"controller"} if number in controllers[voters:] else set()) for number, pod in enumerate(pods)
-    ]
-    return [
-        (number, ",".join(sorted(own)), [*pod, *dynamic])
-        for number, (pod, own) in enumerate(zip(pods, roles, strict=True))
-        if own
-    ], 0 if controllers else voters
+    members: list[tuple[int, str, Sequence[Property]]] = []
+    for number, pod in enumerate(pods):
+        roles = roles_of(pod)
+        if number in controllers[voters:]:
+            roles = roles - {"controller"}
+        if roles:
+            members.append((number, ",".join(sorted(roles)), [*pod, *dynamic]))
+    absent_voters = 0 if controllers else voters
+    return members, absent_voters

@@ -160,7 +160,9 @@ def mapping_at(value: Any, *keys: str) -> dict[Text, Any]:
 def list_at(value: Any, *keys: str) -> list[Any]:
     """The list under these keys. Another value is a list of one, and nothing is an empty list."""
     found = at(value, *keys)
-    return found if isinstance(found, list) else [found] if found else []
+    if isinstance(found, list):
+        return found
+    return [found] if found else []
 
 
 def as_flag(text: str) -> bool | None:

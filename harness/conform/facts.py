@@ -159,7 +159,12 @@ def _requests(events: Iterable[Event]) -> _Requests:
             # Other topics are created and deleted, so a failed write to them is no outage.
             topic = topic_of(event.key)
             is_write = isinstance(event, ev.Produce) and event.acks == ev.ACKS_ALL and topic in TOPICS
-            what = GROUPS if event.f in _GROUP_OPERATIONS else WRITES if is_write else None
+            if event.f in _GROUP_OPERATIONS:
+                what = GROUPS
+            elif is_write:
+                what = WRITES
+            else:
+                what = None
             if what is not None:
                 request = since_us[event.process], event.time_us, event.type == OK
                 asked.setdefault((what, event.key), []).append(request)

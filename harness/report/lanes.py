@@ -59,7 +59,9 @@ def _epoch_name(past: Past, node: int) -> str:
 
 
 def _process(node: Node) -> str | None:
-    return "down" if node.is_down else "paused" if node.is_paused else None
+    if node.is_down:
+        return "down"
+    return "paused" if node.is_paused else None
 
 
 def _conditions(past: Past, node: int) -> list[list[Any]]:

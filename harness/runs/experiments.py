@@ -122,6 +122,11 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
     if not rules and any(result.crashed for result in results):
         return None
     happened = {fault.fault for fault in Past(execution.header, events).faults}
-    outcome = FAILS if rule in rules else FAILS_OTHERWISE if rules else PASSES
+    if rule in rules:
+        outcome = FAILS
+    elif rules:
+        outcome = FAILS_OTHERWISE
+    else:
+        outcome = PASSES
     skipped = 0 if outcome == FAILS else len(faults - happened - {variation.without})
     return Experiment(variation, outcome, rules, skipped, events if outcome == PASSES else ())

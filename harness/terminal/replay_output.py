@@ -96,7 +96,12 @@ def print_moment(moment: "Moment") -> None:
     rows: list[tuple[str, ...]] = []
     for node_id, node in moment.state["nodes"].items():
         name = names(int(node_id))
-        process = "paused" if node.get("paused") else "running" if node.get("running") else "stopped"
+        if node.get("paused"):
+            process = "paused"
+        elif node.get("running"):
+            process = "running"
+        else:
+            process = "stopped"
         page.line((f"{name:<22}", "bold"), process)
         broker = dict(node.get("broker") or {})
         partitions = broker.pop("partitions", None) or {}

@@ -26,7 +26,9 @@ def read_size(text: str) -> int:
 def joined(words: Iterable[Any]) -> str:
     """Join words as "a, b and c"; return "none" if there are none."""
     parts = [str(word) for word in words]
-    return parts[0] if len(parts) == 1 else f"{', '.join(parts[:-1])} and {parts[-1]}" if parts else "none"
+    if len(parts) == 1:
+        return parts[0]
+    return f"{', '.join(parts[:-1])} and {parts[-1]}" if parts else "none"
 
 
 def shape_words(mode: str, shape: Any) -> str:

@@ -230,12 +230,16 @@ class VirtualSupervisor(Supervisor):
         self._split_lines(instance, start, stream, data)
 
     def _split_lines(self, instance: int, start: int, stream: int, data: bytes) -> None:
+        """Pass on the whole lines of this output, and keep the rest until more comes."""
         text = self._unfinished.pop((instance, start, stream), b"") + data
-        end = text.rfind(b"\n") + 1 or (len(text) if len(text) > MAX_LINE_BYTES else 0)
+        end = text.rfind(b"\n") + 1
+        if end == 0 and len(text) > MAX_LINE_BYTES:
+            end = len(text)  # a line without an end must not fill the memory
         if end < len(text):
             self._unfinished[instance, start, stream] = text[end:]
         if stream == STDOUT and self._command.listener is not None:
-            self._unheard.extend([(instance, text[:end].splitlines())] if end else [])
+            if end:
+                self._unheard.append((instance, text[:end].splitlines()))
             self._virtual.disturb()
             return
         for line in text[:end].decode(errors="replace").splitlines()[-MOST_LINES:]:

@@ -114,7 +114,12 @@ def _assignment(call: Call) -> LogOperation:
     value = completed_value(call)
     if isinstance(value, dict):
         raise wrong_shape(call, "have a list of keys", value)
-    keys = value if isinstance(value, list | tuple) else [] if value is None else [value]
+    if isinstance(value, list | tuple):
+        keys = value
+    elif value is None:
+        keys = []
+    else:
+        keys = [value]
     rewinds = any(extra.get("seek-to-beginning?") for extra in (call.extra_invoke, call.extra_ok))
     return LogOperation(
         number=call.index,

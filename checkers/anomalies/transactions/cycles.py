@@ -200,8 +200,18 @@ class _Component:
             meet = any(edges[(place + 1) % len(edges)] == RW for place in jumps)
             base = "G2-item" if meet else "G-nonadjacent"
         else:
-            base = "G-single" if jumps else "G1c" if WR in edges else "G0"
-        variant = REALTIME_VARIANT if REALTIME in edges else PROCESS_VARIANT if PROCESS in edges else ""
+            if jumps:
+                base = "G-single"
+            elif WR in edges:
+                base = "G1c"
+            else:
+                base = "G0"
+        if REALTIME in edges:
+            variant = REALTIME_VARIANT
+        elif PROCESS in edges:
+            variant = PROCESS_VARIANT
+        else:
+            variant = ""
         return Cycle(base + variant, nodes, edges)
 
 

@@ -65,7 +65,9 @@ class Observed:
         others = [writer for writer in shown if writer != node]
         for writer in others:
             self.observed[node].setdefault(writer, len(self.reads[node]))
-        return others[-1] if others else node if shown else INITIAL
+        if others:
+            return others[-1]
+        return node if shown else INITIAL
 
     def parents(self, sessions: bool) -> list[list[int]]:
         """For each transaction those that it observed and, with `sessions`, the previous one of its process."""

@@ -32,7 +32,12 @@ def shortened(
     The kind stays the same. All rw edges are kept, and a more severe cycle without the dropped data edges would have
     been found earlier.
     """
-    orders = _ORDERS if kind.endswith(REALTIME_VARIANT) else PROCESS if kind.endswith(PROCESS_VARIANT) else 0
+    if kind.endswith(REALTIME_VARIANT):
+        orders = _ORDERS
+    elif kind.endswith(PROCESS_VARIANT):
+        orders = PROCESS
+    else:
+        orders = 0
     if not orders:
         return nodes, edges
     last = next((place for place, edge in enumerate(edges) if edge == RW), None)

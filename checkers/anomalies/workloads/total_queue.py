@@ -46,7 +46,12 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         taken = Counter[Hashable]()
         takers: dict[Hashable, Call] = {}
         for call in check.returned(own, "dequeue", "drain"):
-            found = elements(call) if call.f == "drain" else () if call.result is None else (hashable(call.result),)
+            if call.f == "drain":
+                found = elements(call)
+            elif call.result is None:
+                found = ()
+            else:
+                found = (hashable(call.result),)
             taken.update(found)
             takers.update(dict.fromkeys(found, call))
         entered = [

@@ -279,7 +279,9 @@ class ZkCaches(RowChecker):
 def _resource_of(row: str) -> str | None:
     """Return the topic of a row of its settings, or the `type:name` of an ACL's row."""
     parts = row.split("/")
-    return ":".join(parts[-2:]) if parts[0] == "acl" else parts[2] if row.startswith("config/topic/") else None
+    if parts[0] == "acl":
+        return ":".join(parts[-2:])
+    return parts[2] if row.startswith("config/topic/") else None
 
 
 def _only(rows: Mapping[str, Any], prefixes: tuple[str, ...], changed: Collection[str]) -> Rows:

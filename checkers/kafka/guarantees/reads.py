@@ -91,7 +91,12 @@ def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
 def _sightings(partition: Partition, kept: set[str]) -> Iterator[_Seen]:
     """A write with acks=1 may be lost, but if its only copy is in the log, it is where it was acknowledged."""
     for send in partition.sends:
-        event = send.promise if send.acks == ACKS_ALL else None if send.has_hidden_retries else send.answer
+        if send.acks == ACKS_ALL:
+            event = send.promise
+        elif send.has_hidden_retries:
+            event = None
+        else:
+            event = send.answer
         if send.offset is not None:
             for offset, record in enumerate(send.records, send.offset):
                 if event is not None and (send.acks == ACKS_ALL or record in kept):

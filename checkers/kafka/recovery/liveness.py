@@ -338,7 +338,12 @@ class Liveness(RecoveryChecker):
             self.compared(SERVICES[operation].rule)
         for operation, key, attempts in self._operations.unanswered():
             rule, about, words = SERVICES[operation]
-            place = key if about == "partition" else metadata.home(OFFSETS_TOPIC, key) if about == "group" else ""
+            if about == "partition":
+                place = key
+            elif about == "group":
+                place = metadata.home(OFFSETS_TOPIC, key)
+            else:
+                place = ""
             load = self.state.timeline.last(end.index, ev.CoordinatorLoaded, key=place)
             attempts.ignore_loading(load.time_us if load else -1)
             failed, hanging = attempts.count_failures(

@@ -306,7 +306,12 @@ class IsrMembership(BaseChecker):
                 continue
             epoch = -1 if broker is None else broker.broker_epoch
             if self.is_new(FENCED, name, node, epoch):
-                why = "is not registered" if broker is None else "is fenced" if broker.fenced else "is shutting down"
+                if broker is None:
+                    why = "is not registered"
+                elif broker.fenced:
+                    why = "is fenced"
+                else:
+                    why = "is shutting down"
                 key = key_of(name)
                 self.report(
                     FENCED,

@@ -4,6 +4,10 @@ At the return of operation r, a configuration that has linearized r moves on to 
 explores the sequences of pending operations that end in r. Every linearization can be delayed into this form (Lowe,
 "Testing for linearizability", 2017), so the search is complete. A configuration is visited at most once at each return.
 If no configuration is left, the history is not linearizable, and it fails at the furthest return reached.
+
+A *configuration* is the object's state, with bit masks of the pending operations that are already linearized: `done`
+for those that will return, and `crashed` for those that never do. The *window* has the operations that are pending at
+one return, and its `place` is the number of that return.
 """
 
 from collections.abc import Iterator
@@ -19,6 +23,11 @@ _CONFIGURATION_BYTES = 400
 
 
 class DepthFirst(SteppedSearch):
+    """The search is a generator, which pauses when the work `_spent` reaches the work `_allowed`.
+
+    placed: the furthest return reached. `_furthest` has the configurations that arrived there.
+    """
+
     def __init__(self, part: Part) -> None:
         super().__init__()
         self._part = part
@@ -64,14 +73,17 @@ class DepthFirst(SteppedSearch):
         while (returning := window.returning) is not None and configuration.done & returning.bit:
             state, done, crashed, path = configuration
             window.advance()
-            configuration = self._expansion.enter(
-                new_configuration((state, done ^ returning.bit, crashed & ~IDLE, path)), window.pure[window.fresh :]
-            )
+            without_returned = new_configuration((state, done ^ returning.bit, crashed & ~IDLE, path))
+            new_reads = window.pure[window.fresh :]
+            configuration = self._expansion.enter(without_returned, new_reads)
             self._spent += 1
         return configuration
 
     def _remember(self, configuration: Configuration, entered: bool) -> bool:
-        """Mark the configuration as visited. Return False if a visited one dominates it (DOM)."""
+        """Mark the configuration as visited. Return False if an equal one used a subset of its crashed operations.
+
+        entered: it has just arrived at this return.
+        """
         place = self._window.place
         state, done, crashed, _ = configuration
         self.explored += 1

@@ -1,7 +1,11 @@
 """Configurations, and the moves between them.
 
 A configuration summarizes a partial linearization: the object's state, and which pending operations are done
-(linearized). Three rules prune the moves. None of them loses a linearization:
+(linearized). The *window* has the operations that are pending at the current return. Operations of one *class* have the
+same effect in every state. An operation's *deadline* is its return; a *crashed* one never returns. A *blind* overwrite
+leads to the same state, its `target`, from any state.
+
+Three rules prune the moves. None of them loses a linearization:
 
 READ: a pending pure (read-only) operation is linearized as soon as it is legal. It changes nothing, so moving it
 earlier breaks no order. It must be pure in every state: a write of the current value is not, and may be needed later.
@@ -90,26 +94,30 @@ class Expansion:
             is_blind = target[class_id] is not None
             after = REFUSED if idle and is_blind else self._after(state, class_id)
             if after != REFUSED:
-                (overwriting if is_blind and pending is not window.returning else found).append(
-                    self._moved(state, (after, done | bit, crashed, (index, path)))
-                )
-        for (shift, members, class_id), called in zip(self._part.crashed, window.called, strict=True):
+                moves = overwriting if is_blind and pending is not window.returning else found
+                moves.append(self._moved(state, (after, done | bit, crashed, (index, path))))
+        # In the mask, a class of crashed operations has one bit for each member, in the order of their calls.
+        for (first_bit, members, class_id), called in zip(self._part.crashed, window.called, strict=True):
             if not called or class_id in tried:
                 continue
-            used = (crashed >> shift & (1 << called) - 1).bit_count()
+            called_bits = (1 << called) - 1
+            used = ((crashed >> first_bit) & called_bits).bit_count()
             is_blind = target[class_id] is not None
             after = REFUSED if used == called or (idle and is_blind) else self._after(state, class_id)
             if after not in (REFUSED, state):
-                used_now = crashed | 1 << shift + used | (IDLE if is_blind else 0)
-                (overwriting if is_blind else found).append(
-                    self._moved(state, (after, done, used_now, (members[used], path)))
-                )
+                used_now = crashed | (1 << (first_bit + used))
+                if is_blind:
+                    used_now |= IDLE
+                moves = overwriting if is_blind else found
+                moves.append(self._moved(state, (after, done, used_now, (members[used], path))))
         return found + overwriting
 
     def _moved(self, before: int, after: tuple[int, int, int, Any]) -> Configuration:
+        """Return the configuration after a move. If the state has changed, more pure operations may be legal."""
         configuration = new_configuration(after)
         return configuration if after[0] == before else self.enter(configuration, self._window.pure)
 
     def _after(self, state: int, class_id: int) -> int:
+        """Return the state after an operation of this class, or REFUSED if it is illegal."""
         after = self._memo[class_id].get(state)
         return self._transitions.ask(state, class_id) if after is None else after

@@ -75,7 +75,13 @@ def fed_record(feed: Feed, record_id: int, time_ms: int) -> ClientRecord:
     def encoded(part: str, data: str | bytes | None) -> str | bytes | None:
         return feed.encoders[part].encode(data) if part in feed.encoders and isinstance(data, str) else data
 
-    key = filled(feed.key) if feed.key else sample.key if sample.has_key else str(record_id)
+    key: str | None
+    if feed.key:
+        key = filled(feed.key)
+    elif sample.has_key:
+        key = sample.key
+    else:
+        key = str(record_id)
     value = sample.value if feed.value == WHOLE_SAMPLE else filled(feed.value)
     headers = [(name, filled(template)) for name, template in feed.headers if name not in dict(sample.headers)]
     try:

@@ -96,7 +96,12 @@ def read_samples(text: str, suffix: str, has_records: bool) -> tuple[Sample, ...
     if "\0" in text:
         raise InputError('it is not text; write bytes as lines such as {"value_base64": "AAEC"}')
     is_json = suffix in (".json", ".jsonl", ".ndjson") or (suffix != ".txt" and text.lstrip().startswith(("{", "[")))
-    found = _rows(text) if suffix in (".csv", ".tsv") else _documents(text) if is_json else _lines(text)
+    if suffix in (".csv", ".tsv"):
+        found = _rows(text)
+    elif is_json:
+        found = _documents(text)
+    else:
+        found = _lines(text)
     values = list(islice(found, MOST_SAMPLES + 1))
     if not values:
         raise InputError("it has no record; give one on each line")

@@ -45,7 +45,12 @@ class Registry:
             for one in schemas:
                 self.encoder(one)
         self._server = RegistryServer(self._subjects) if listens and address is None else None
-        url = address.whole if address else self._server.url if self._server else None
+        if address:
+            url = address.whole
+        elif self._server:
+            url = self._server.url
+        else:
+            url = None
         self.variables = {} if url is None else {SCHEMA_REGISTRY: url}
 
     def close(self) -> None:

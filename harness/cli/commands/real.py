@@ -170,7 +170,12 @@ def stored_setup() -> dict[str, Any]:
         if isinstance(value, tuple):
             setup[name] = _without_secrets(map(str, value))
         elif value != option.default:
-            setup[name] = _PLACEHOLDER if name in COMMANDS else value if isinstance(value, int) else str(value)
+            if name in COMMANDS:
+                setup[name] = _PLACEHOLDER
+            elif isinstance(value, int):
+                setup[name] = value
+            else:
+                setup[name] = str(value)
     return setup
 
 

@@ -138,7 +138,12 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
         where = time.difference(run_dir, result)
     is_changed = time.sources.digest != command.sources
     is_explained = is_changed or compared.model != replays.SAME
-    verdict = "valid" if where is None else "unknown" if is_explained else "invalid"
+    if where is None:
+        verdict = "valid"
+    elif is_explained:
+        verdict = "unknown"
+    else:
+        verdict = "invalid"
     if as_json:
         again: dict[str, Any] = {name: result.data[name] for name in ("verdict", "violations", "gaps")}
         again |= {"difference": where, "code": replays.CHANGED if is_changed else replays.SAME}

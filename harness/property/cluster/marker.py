@@ -93,7 +93,9 @@ def _check(given: Mapping[str, Any], where: str) -> None:
 
 def _bugs(given: Mapping[str, Any]) -> tuple[Any, ...]:
     bug = given["bug"]
-    return () if bug is None else tuple(bug) if isinstance(bug, list | tuple) else (bug,)
+    if bug is None:
+        return ()
+    return tuple(bug) if isinstance(bug, list | tuple) else (bug,)
 
 
 def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
@@ -128,7 +130,12 @@ def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
 
 
 def _seeds(seeds: int | Iterable[int], where: str) -> list[int]:
-    found = list(range(seeds)) if type(seeds) is int else list(seeds) if isinstance(seeds, Iterable) else []
+    if type(seeds) is int:
+        found = list(range(seeds))
+    elif isinstance(seeds, Iterable):
+        found = list(seeds)
+    else:
+        found = []
     if not found or not all(type(seed) is int and seed >= 0 for seed in found):
         raise InputError(
             f"{where}: seeds={seeds!r}: must be the number of seeds, or a list of them: whole numbers from 0"

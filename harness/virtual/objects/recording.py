@@ -194,9 +194,14 @@ def _assigned(before: list[tuple[Any, Any]], now: list[tuple[Any, Any]], part: E
     """Compare by identity, because `__eq__` and `__hash__` are the user's code. An import is no change."""
     if len(before) == len(now) and all(map(operator.is_, itertools.chain(*before), itertools.chain(*now))):
         return None
-    old, new = {id(key): value for key, value in before}, {id(key) for key, _ in now}
-    entries = [(key, ABSENT) for key, _ in before if id(key) not in new]
-    entries += [(key, one) for key, one in now if old.get(id(key), ABSENT) is not one and type(one) is not ModuleType]
-    kept = [key for key in old if key in new]
-    has_moved = part is parts.KEYS and kept != [id(key) for key, _ in now[: len(kept)]]
-    return Assigned(entries, [key for key, _ in now] if has_moved else None) if entries or has_moved else None
+    old_values = {id(key): value for key, value in before}
+    present = {id(key) for key, _ in now}
+    changes = [(key, ABSENT) for key, _ in before if id(key) not in present]
+    for key, value in now:
+        if old_values.get(id(key), ABSENT) is not value and type(value) is not ModuleType:
+            changes.append((key, value))
+    # Assignments leave the old keys first, in their old order. Any other order must be recorded.
+    kept = [key_id for key_id in old_values if key_id in present]
+    if part is parts.KEYS and kept != [id(key) for key, _ in now[: len(kept)]]:
+        return Assigned(changes, [key for key, _ in now])
+    return Assigned(changes, None) if changes else None

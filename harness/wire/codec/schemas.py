@@ -158,7 +158,12 @@ def _field(item: "dataclasses.Field[Any]") -> Field:
     elif kind == "datetime_i64":
         default = -1
     elif kind in (STRUCT, "error_code") or default is dataclasses.MISSING:
-        default = () if is_array else None if is_nullable or fields else _ZEROS.get(kind, 0)
+        if is_array:
+            default = ()
+        elif is_nullable or fields:
+            default = None
+        else:
+            default = _ZEROS.get(kind, 0)
     tag = item.metadata.get("tag")
     number = NUMBERS.get(kind) if tag is None and not is_array else None
     return Field(

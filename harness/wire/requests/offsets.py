@@ -123,9 +123,12 @@ class Commit:
                 partition = named(call, topic, one.partition_index)
                 refusal = lookup_error(call, partition, "READ")
                 is_too_large = len(one.committed_metadata or "") > max_length
-                self.results[partition] = (
-                    refusal.error if refusal else "OFFSET_METADATA_TOO_LARGE" if is_too_large else None
-                )
+                if refusal:
+                    self.results[partition] = refusal.error
+                elif is_too_large:
+                    self.results[partition] = "OFFSET_METADATA_TOO_LARGE"
+                else:
+                    self.results[partition] = None
                 if self.results[partition] is None:
                     epoch = one.get("committed_leader_epoch", -1)
                     offsets[partition.key] = (partition.key, one.committed_offset, epoch)

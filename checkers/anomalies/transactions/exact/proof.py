@@ -29,6 +29,13 @@ from fencepost.checkers.anomalies.transactions.observations import INITIAL
 
 #: The number of events through which cycles are compared to find a simple one.
 _CANDIDATES = 12
+#: What an edge costs in the search for the simplest cycle. The order within a transaction or a session is nearly free.
+#: An inferred order of writes needs a proof of its own, which is the longer the later its step.
+_OBVIOUS_COST = 1
+_READ_COST = 100
+_OTHER_COST = 110
+_WRITE_ORDER_COST = 120
+_STEP_COST = 300
 
 
 class Inference(NamedTuple):
@@ -93,8 +100,12 @@ def simple_cycle(graph: Precedence, sorted_events: list[int]) -> list[Edge]:
 def _cost(before_step: float, _head: int, reason: Reason) -> float:
     """Estimate how much an edge adds to the explanation. Only edges from earlier steps may be used."""
     if isinstance(reason, WriteOrder):
-        return inf if reason.step == CHOSEN or reason.step >= before_step else 120 + 300 * reason.step
-    return 1 if reason in (WITHIN, SESSION) else 100 if reason == READ_FROM else 110
+        if reason.step == CHOSEN or reason.step >= before_step:
+            return inf
+        return _WRITE_ORDER_COST + _STEP_COST * reason.step
+    if reason in (WITHIN, SESSION):
+        return _OBVIOUS_COST
+    return _READ_COST if reason == READ_FROM else _OTHER_COST
 
 
 def _inferred(path: list[Edge]) -> Iterator[WriteOrder]:

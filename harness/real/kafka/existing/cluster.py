@@ -341,7 +341,12 @@ def _inspect(connector: Connector, topic: str) -> ClusterInfo:
         with closing(client):
             brokers = tuple(sorted(broker["broker_id"] for broker in client.describe_cluster()["brokers"]))
             keys = api_keys(client)
-            mode = "kraft" if _DESCRIBE_QUORUM in keys else "zk" if _LEADER_AND_ISR in keys else OTHER_MODE
+            if _DESCRIBE_QUORUM in keys:
+                mode = "kraft"
+            elif _LEADER_AND_ISR in keys:
+                mode = "zk"
+            else:
+                mode = OTHER_MODE
             return ClusterInfo(
                 mode,
                 brokers,
