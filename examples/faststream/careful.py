@@ -44,6 +44,8 @@ async def create_table() -> None:
     ack_policy=AckPolicy.NACK_ON_ERROR,
 )
 async def ship(message: KafkaMessage) -> None:
+    if message.raw_message.key is None:  # it is no order, and an error would bring it back for ever
+        return
     order_id = message.raw_message.key.decode()
     await asyncio.sleep(0.04)  # the carrier's answer
     async with aiosqlite.connect(DATABASE) as database:

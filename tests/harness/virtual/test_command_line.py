@@ -213,6 +213,17 @@ def test_the_examples_get_the_same_verdict_on_each_clock(
 
 
 @pytest.mark.soak
+def test_the_careful_faststream_service_passes_unusual_input(
+    fencepost: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pytest.importorskip("faststream")
+    monkeypatch.chdir(ROOT / "examples/faststream")
+    options = ("--virtual-time", *FASTSTREAM, "--case", "no-*", "--jobs", "1", "--store", tmp_path / "store")
+    code, out, _ = fencepost("exec", *options, "--", sys.executable, "careful.py")
+    assert code == 0, out
+
+
+@pytest.mark.soak
 def test_only_a_run_of_the_same_command_is_replaced(fencepost: Command) -> None:
     stored = [result_of(fencepost, *SMALL, idempotent=word)["run_directory"] for word in ("yes", "no", "yes")]
     assert stored[0] == stored[2] != stored[1]
