@@ -38,6 +38,8 @@ def is_record(message: Message) -> bool:
 def is_done(consumer: Consumer) -> bool:
     """Whether the group has committed all orders. A real service would run for ever."""
     topic = consumer.list_topics("orders", TIMEOUT_S).topics["orders"]
+    if topic.error:  # it then has no partitions, which would look like no work
+        raise KafkaException(topic.error)
     partitions = [TopicPartition("orders", index) for index in topic.partitions]
     return all(
         max(0, one.offset) >= consumer.get_watermark_offsets(one, TIMEOUT_S)[1]
