@@ -7,6 +7,11 @@ in epoch 3 with the ISR {1, 2} and reports the high watermark 10. Every later le
 A record is *lost* when a leader starts a new epoch without a committed record of an earlier epoch, or when an old
 leader acknowledges a record that a newer leader started without. The ledger waits until the controller has reported the
 election. Then it finds the cause (`loss_causes`), records the loss once, and no longer requires the record.
+
+A replica's `outstanding` disk faults are those after which its log has not yet grown back to its former end. Such a
+replica can be *exempt*: it may lack records although an ISR still lists it. A *bounce* is a restart of a broker, and is
+`unseen` if no ZooKeeper-mode controller could notice it. A leader then *resumes* its old epoch, and the offsets that it
+has lost form a `Fork`, at which the replicas may differ.
 """
 
 from collections.abc import Sequence
@@ -292,6 +297,7 @@ class Ledger(ReplicaState):
 
     @handles()
     def _metadata_applied(self, event: ev.MetadataApplied) -> None:
+        """Note new registrations, end the exemptions of replicas that cannot be elected, and settle pending losses."""
         was_migrated, self._was_migrated = self._was_migrated, self.view.is_migrated
         changes = self.view.changes
         handed_over = self.bounced_brokers if self.view.is_migrated else None

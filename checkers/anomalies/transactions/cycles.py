@@ -1,5 +1,10 @@
 """Finds dependency cycles and classifies each as an anomaly.
 
+A node is a transaction. An edge from T1 to T2 is *ww* if T2 overwrote a write of T1, *wr* if T2 read one, and *rw* (an
+anti-dependency) if T2 overwrote what T1 read. *Order edges* say that T1 came first in a process or in real time. An
+edge can have several kinds, stored as bits. A *junction* is an extra node that stands for the rw edges from many
+readers to many writers.
+
 Transactions in a cycle have no serial order. The edges decide the kind: G0 has only ww edges, G1c has ww and wr edges,
 G-single adds one rw edge, G-nonadjacent several rw edges that are not adjacent, and G2-item adjacent rw edges. Process
 edges make it a `-process` variant, and realtime edges a `-realtime` variant.
@@ -80,8 +85,11 @@ class _Component:
         self._graph = graph
         self._transactions = graph.transactions
         self._budget = budget
+        #: The anomalies found so far, and those of which they are special cases.
         self.found: set[str] = set()
+        #: The variant that is being searched, and the kinds of order edge that it may use.
         self.variant, self.order = "", 0
+        #: All kinds of edge in the component.
         self.kinds = 0
         for out in edges.values():
             for kinds in out.values():
@@ -95,7 +103,8 @@ class _Component:
                 strict=True,
             )
         )
-        for self.variant, self.order in _VARIANTS.items():
+        for variant, order in _VARIANTS.items():
+            self.variant, self.order = variant, order
             if self.order and not self.kinds & _NEEDS[self.variant]:
                 continue
             for base, search in searches.items():
@@ -128,7 +137,11 @@ class _Component:
             yield best
 
     def _nonadjacent(self) -> Iterator[list[int]]:
-        """Search a graph with two nodes per transaction: reached by an rw edge (odd), or otherwise (even)."""
+        """Find a cycle in which no rw edge directly follows another.
+
+        Transaction t becomes two nodes: 2t + 1 if an rw edge led to it, and 2t otherwise. An rw edge (a *jump*) starts
+        only at an even node, so no path in this doubled graph has two in a row.
+        """
         doubled: Adjacency = {}
         for before, out in self._adjacency(WW | WR | self.order).items():
             by_rw = self._graph.is_junction(before)
@@ -142,7 +155,8 @@ class _Component:
         for before, after in jumps:
             if before in group and group[before] == group.get(after):
                 path = shortest_path(doubled, after, before, effort, len(best) if best else None)
-                best = _without_repeats(path) or best if path else best
+                if path:
+                    best = _without_repeats(path) or best
                 if effort.edges < 0:
                     break
         if best:
@@ -199,13 +213,12 @@ class _Component:
         if len(jumps) > 1:
             meet = any(edges[(place + 1) % len(edges)] == RW for place in jumps)
             base = "G2-item" if meet else "G-nonadjacent"
+        elif jumps:
+            base = "G-single"
+        elif WR in edges:
+            base = "G1c"
         else:
-            if jumps:
-                base = "G-single"
-            elif WR in edges:
-                base = "G1c"
-            else:
-                base = "G0"
+            base = "G0"
         if REALTIME in edges:
             variant = REALTIME_VARIANT
         elif PROCESS in edges:

@@ -72,6 +72,7 @@ def _reads_then_writes(session: Sequence[Access]) -> Iterator[tuple[Access, Acce
 
 
 def _last_then(session: Sequence[Access], first: str, then: str) -> Iterator[tuple[Access, Access]]:
+    """Pair each access of the kind `then` with the last access of the kind `first` before it."""
     last: Access | None = None
     for access in session:
         if access.kind == then and last is not None:
@@ -98,6 +99,13 @@ def _checker_with_write_times(name: str, constraints: Constraints) -> Callable[.
 def _checker(
     name: str, constraints: Constraints, observed: Constraints | None = None, write_times: bool = False
 ) -> Callable[..., AnomalyReport]:
+    """Build the function that checks one model: for each key, it orders the values and looks for a cycle.
+
+    constraints: yields the pairs of a session's accesses whose order the model requires.
+    observed: yields further pairs whose order counts as known. A cycle of known order alone is no violation.
+    write_times: a write that returned before another began comes first.
+    """
+
     def analyse(
         calls: Iterable[Call], initial: Any = None, budget: Budget | None = None, negative_answers: str | None = None
     ) -> AnomalyReport:
@@ -195,20 +203,22 @@ def _known(register: Register) -> Iterator[tuple[Hashable, Hashable, Reason]]:
     """Yield the order of values that holds under every model."""
     if register.versioned:
         for before, after in pairwise(register.values):
-            yield before, after, Reason("", (), False)
+            yield before, after, Reason("", (), decisive=False)
         return
     for value in register.values:
         yield (
             register.first,
             value,
-            Reason(f"{register.words(register.first)} came before {register.words(value)}", (), False),
+            Reason(f"{register.words(register.first)} came before {register.words(value)}", (), decisive=False),
         )
     for before, after, call in register.replaced:
         yield (
             before,
             after,
             Reason(
-                f"process {call.process} replaced {register.words(before)} with {register.words(after)}", (call,), False
+                f"process {call.process} replaced {register.words(before)} with {register.words(after)}",
+                (call,),
+                decisive=False,
             ),
         )
 
@@ -221,6 +231,7 @@ def _add_write_times(order: OrderConstraints, register: Register) -> None:
     returned: list[tuple[int, Hashable, Call]] = sorted(
         ((call.ret, value, call) for value, call in begins if call.ret is not None), key=lambda entry: entry[0]
     )
+    # The writes that have returned, except those that another of them follows.
     latest: list[tuple[Hashable, Call]] = []
     place = 0
     for value, call in paced(begins, order.spend):
@@ -237,7 +248,7 @@ def _add_write_times(order: OrderConstraints, register: Register) -> None:
                     f"process {writer.process} had written {register.words(earlier)} before process {call.process} "
                     f"began to write {register.words(value)}",
                     (writer, call),
-                    False,
+                    decisive=False,
                 ),
             )
 

@@ -4,6 +4,14 @@ A pipeline reads the topics `sources` and writes the topics `sinks`. `Pipeline` 
 side by their ids, which are hashes, and compares the two. If the ids cannot be relied on, for example because a record
 has none, it gives a *gap*, a reason for UNKNOWN, and blames nobody.
 
+A `Stored` is a record in a log, with the `send` (the batch) that wrote it and its `place` in that batch. An id is
+called `name` in the code. Without source topics, the inputs are HTTP requests, or the rows of an *outbox*: a table that
+the application's *relay* copies to Kafka. These `facts` about the run matter here:
+
+- `droppable`: the id of each input that was made unreadable; None for one without an id.
+- `accepted_ids`, `unsure_ids`: the ids of the HTTP requests that have succeeded, and of the others.
+- `was_stopped`: the application did not end by itself. `must_catch_up`: it was to run until it had read all input.
+
 *NoSkippedInput.* Topics are read as a consumer with `read_committed` would. An input without output is skipped only if
 every group that reads its partition has committed beyond it. Without commits, a later input must have an output, and
 the application must be done. An input that retention has deleted before any fetch is skipped too.
@@ -124,6 +132,7 @@ class Pipeline:
         self.compared = len(self._inputs)
 
     def _by_id(self, topics: list[str], printed: Sequence[str] | None) -> _ById:
+        """Group the records of one side by id. Without topics, take the ids that a command has printed."""
         found: _ById = {}
         without_id: list[Stored] = []
         if not topics:
@@ -190,6 +199,10 @@ class Pipeline:
         return Party.SETTING.blamed("its consumer reads uncommitted records", "Set isolation.level=read_committed")
 
     def _check_ids(self, strangers: int) -> None:
+        """Add a gap for each reason not to rely on the ids, and drop the inputs that cannot be compared.
+
+        strangers: the number of output ids that belong to no input.
+        """
         facts = self._reader.facts
         ambiguous = [name for name, found in self._inputs.items() if len(found) > 1 and self._is_ambiguous(name)]
         if ambiguous:
@@ -252,6 +265,7 @@ class Pipeline:
         yield from self.reordered()
 
     def _damage(self, verb: str, how: str, names: list[str], words: Blame, *others: int) -> Damage:
+        """Describe a finding about the inputs with these ids. `others` are the indexes of further events to show."""
         record = self._inputs[names[0]][0]
         where = "" if record is None else f", the first at offset {record.offset} of {record.send.sent.key}"
         firsts = [(name, self._inputs[name][0]) for name in names[:NAMED_RECORDS]]
@@ -269,6 +283,7 @@ class Pipeline:
         )
 
     def _repeated(self) -> Iterator[Finding]:
+        """Yield the ids that have more outputs than inputs, as one finding for each output topic."""
         by_topic: dict[str, list[str]] = {}
         for name, inputs in self._inputs.items():
             if len(self._outputs.get(name, ())) > len(inputs):
@@ -284,7 +299,9 @@ class Pipeline:
 
     def reordered(self) -> Iterator[Finding]:
         """Yield the reordered inputs. One copy of each output must be in order, as a restart may repeat them."""
+        # A lane is (input partition, key, output partition). Lane -> its last output that was in order.
         last: dict[tuple[object, ...], Stored] = {}
+        # Output topic -> (the id of a reordered input, its output, the output that it has overtaken).
         late: dict[str, list[tuple[str, Stored, Stored]]] = {}
         for name, (record, *_) in self._inputs.items():
             key = None if record is None else self._reader.contents[record.send].keys[record.place]
@@ -381,11 +398,9 @@ class Pipeline:
                     f"--pipeline {','.join(self._sources)}:{','.join([*self._sinks, topic])}"
                 )
         exists = any(topic in reader.created for topic in self._sinks)
-        if (
-            self._sinks
-            and not reader.of_topics(self._sinks)
-            and (others or not (exists or reader.stops or reader.failed_calls))
-        ):
+        has_no_output = self._sinks and not reader.of_topics(self._sinks)
+        may_be_misnamed = others or not (exists or reader.stops or reader.failed_calls)
+        if has_no_output and may_be_misnamed:
             wrote = f", but it wrote to {', '.join(others)}" if others else ""
             return f"the application never wrote to {self._sink}{wrote}; check the topics of --pipeline"
         return None
@@ -400,6 +415,7 @@ class Pipeline:
         return offsets
 
     def _passed(self, missing: list[str]) -> list[str]:
+        """Return those of the inputs without an output that the consumers have gone past, or that expired unread."""
         facts = self._reader.facts
         may_be_in_work = facts.was_stopped and not facts.must_catch_up
         reached = Counter[str | None]() if may_be_in_work else self._worked_to()

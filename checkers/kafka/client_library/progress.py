@@ -1,6 +1,11 @@
 """Checks that a library goes on in a *period*: a time in which the cluster serves all partitions, and no fault is
 active, except that one broker may stay down.
 
+The library runs in a *driver*, a program that prints each call and result; `Reports` has these lines, and as `wire` the
+requests that the cluster got. Each instance of the driver has a *role*. The producer writes the topic `PRODUCED`, the
+pipeline copies `INPUT` to `OUTPUT` in transactions, and the consumer reads all topics but `INPUT`. Fencepost itself
+writes `FED` and `INPUT`.
+
 In a period, the calls that were open at its start must return. The producer must write to every partition. Each
 group must commit past a record that was written in the period, in every partition. What is left of this is a *wait*.
 A wait that reaches the time limit is a violation. Each step towards its goal starts its time again.
@@ -67,7 +72,7 @@ class Wait(NamedTuple):
 def periods(reports: Reports, serving: Sequence[tuple[int, bool]], now_us: int) -> list[Period]:
     """Return the periods up to `now_us`.
 
-    serving: as in `ClientFacts`.
+    serving: pairs of a time, and whether every partition has had a leader and enough replicas from then on.
     """
     wire, found = reports.wire, []
     windows = [(one, end_of(one, wire)) for one in wire.faults.values()]
@@ -116,7 +121,8 @@ class Standing:
     def why_not_the_library(self, wait: Wait) -> str | None:
         """Return why the driver, the machine or another role may be the cause of a stall."""
         end_us = self.period.end_us
-        for instance in self.instances if wait.instance is None else [wait.instance]:
+        waiting = self.instances if wait.instance is None else [wait.instance]
+        for instance in waiting:
             signs = bisect_left(instance.alive_us, end_us) - bisect_left(instance.alive_us, end_us - self.limit_us)
             if signs < _ALIVE_SHARE * self.limit_us / 1_000_000:
                 return "the driver did not print `alive` each second, so it or the machine may have stood still"
@@ -128,6 +134,7 @@ class Standing:
         return call.begin.time_us <= self.period.end_us and (call.end is None or call.end.time_us > self.period.end_us)
 
     def _open_calls(self) -> Iterator[Wait]:
+        """Yield a wait for the oldest call of each instance that should have returned."""
         start_us, end_us, _ = self.period
         for instance in self.instances:
             due = (
@@ -151,6 +158,7 @@ class Standing:
                 yield Wait(since_us, action, what, begin, instance, key)
 
     def _writes(self) -> Iterator[Wait]:
+        """Yield a wait for each partition to which the producer has sent in the period, but never with success."""
         start_us, end_us, _ = self.period
         tried: dict[int, Event] = {}
         written: set[int] = set()
@@ -166,8 +174,10 @@ class Standing:
                 yield Wait(tried[index].time_us, "write-records", f"no send to {key} succeeded", tried[index], key=key)
 
     def _reads(self) -> Iterator[Wait]:
+        """Yield the waits for partitions whose first write of the period was not returned, or not committed."""
         fed = partitions_of(FED if self.role is Role.CONSUMER else INPUT)
-        for key in [*fed, *partitions_of(PRODUCED)] if self.role is Role.CONSUMER else fed:
+        produced = partitions_of(PRODUCED) if self.role is Role.CONSUMER else []
+        for key in fed + produced:
             if (goal := self._first_write(key)) is None:
                 self.lacks_input |= key in fed
                 continue
@@ -193,6 +203,7 @@ class Standing:
         return wait._replace(since_us=max(wait.since_us, fetched_us))
 
     def _first_write(self, key: str) -> Send | None:
+        """Return the first batch that was both sent and acknowledged (or committed) in the period."""
         start_us, end_us, _ = self.period
         sends = (send for send in self._reports.partition(key).sends if send.sent.time_us >= start_us)
         return next(

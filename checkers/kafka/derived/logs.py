@@ -1,4 +1,9 @@
-"""State that a broker derives from a partition's log equals a replay of that log.
+"""Checks that the state that a broker derives from a partition's log equals a replay of that log.
+
+A broker reports such state in a `derived-state` event, as *rows*: a dictionary such as {"latest
+offset/billing/orders-0": ...}. Each `_replay_...` function builds the same rows from the log, and `compare` reports
+those that differ. A record of an internal topic is the text `key=value`. A log's `absent` offsets are those whose
+records have been removed, as by compaction.
 
 The replay uses the ledger, which knows each replica's records from its appends, truncations and disk losses.
 
@@ -17,8 +22,8 @@ not remember the removed batches.
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -60,6 +65,19 @@ _OF_COORDINATORS = {
     "consumer groups": REPLAY,
     "transactions": TRANSACTION_STATE,
 }
+
+
+@dataclass(slots=True)
+class _Producer:
+    """What a replica must know about one producer id.
+
+    batches: [first sequence number, offset] of each batch in this epoch.
+    coordinator_epoch: that of its last marker.
+    """
+
+    epoch: int
+    batches: list[list[int]]
+    coordinator_epoch: int = -1
 
 
 class DerivedFromLogs(RowChecker):
@@ -167,24 +185,26 @@ class DerivedFromLogs(RowChecker):
         )
 
     def _replay_producers(self, event: ev.DerivedState, log: ReplicaLog) -> Rows:
-        rows: dict[int, list[Any]] = {}
+        producers: dict[int, _Producer] = {}
         expired = self._expired.get(log)
         for entry in log.entries:
             batch = self._batches.starting_at(event.key, entry)
             if batch is not None:
-                row = rows.get(batch.producer_id) or rows.setdefault(batch.producer_id, [batch.epoch, -1, []])
-                if batch.epoch > row[0]:
-                    row[0], row[2] = batch.epoch, []
+                producer = producers.get(batch.producer_id)
+                if producer is None:
+                    producer = producers[batch.producer_id] = _Producer(batch.epoch, [])
+                if batch.epoch > producer.epoch:
+                    producer.epoch, producer.batches = batch.epoch, []
                 if batch.marker is not None:
-                    row[1] = batch.marker[1]
+                    _, producer.coordinator_epoch = batch.marker
                 elif batch.sequence >= 0:
-                    row[2].append([batch.sequence, entry.offset])
+                    producer.batches.append([batch.sequence, entry.offset])
             if expired:
                 for producer_id in expired.get(entry.offset + 1, ()):
-                    rows.pop(producer_id, None)
+                    producers.pop(producer_id, None)
         return {
-            f"producer/{producer_id}": [epoch, coordinator_epoch, batches[-_RETAINED_BATCHES:]]
-            for producer_id, (epoch, coordinator_epoch, batches) in rows.items()
+            f"producer/{producer_id}": [one.epoch, one.coordinator_epoch, one.batches[-_RETAINED_BATCHES:]]
+            for producer_id, one in producers.items()
         }
 
     def _coordinator_log(self, event: ev.DerivedState) -> ReplicaLog:
@@ -205,7 +225,9 @@ class DerivedFromLogs(RowChecker):
     def _replay_offsets(self, event: ev.DerivedState, log: ReplicaLog) -> Rows:
         """Replay the offsets. Those of a transaction count from its COMMIT marker, unless a later record has won."""
         rows: Rows = {}
+        # `group/partition` -> the offset of the record that has won so far
         record_offsets: dict[str, int] = {}
+        # (producer id, `group/partition`) -> (record offset, value), while that transaction is open
         pending: dict[tuple[int, str], tuple[int, str]] = {}
         producer_id, batch_end = -1, 0
         for entry in log.entries:
@@ -215,14 +237,16 @@ class DerivedFromLogs(RowChecker):
                 producer_id, batch_end = batch.producer_id, entry.offset + batch.size
             if entry.offset in log.absent:
                 continue
+            # The commits that take effect at this entry. Only the key of an offset has a slash.
             taken = {key: (entry.offset, value)} if "/" in key else {}
             if batch is not None and batch.marker is not None:
-                ended = {place[1]: pending.pop(place) for place in list(pending) if place[0] == producer_id}
-                taken = ended if batch.marker[0] == "COMMIT" else {}
+                ended = {name: pending.pop((owner, name)) for owner, name in list(pending) if owner == producer_id}
+                verdict, _ = batch.marker
+                taken = ended if verdict == "COMMIT" else {}
             elif entry.offset < batch_end:
                 pending[producer_id, key], taken = (entry.offset, value), {}
             elif value == _TOMBSTONE:
-                pending = {place: offset for place, offset in pending.items() if place[1] != key}
+                pending = {(owner, name): commit for (owner, name), commit in pending.items() if name != key}
             for name, (record_offset, text) in taken.items():
                 if record_offset >= record_offsets.get(name, -1):
                     record_offsets[name], rows[f"latest offset/{name}"] = record_offset, text

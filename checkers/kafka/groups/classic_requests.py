@@ -1,5 +1,10 @@
 """Compares the coordinator of a classic group with the requests that it got, and with its responses.
 
+In a rebalance, the members send JoinGroup, and the coordinator begins a *generation*. The group's leader then sends the
+assignment in its SyncGroup, and the coordinator stores it. The checker keeps a `_Group` for the current generation at
+each coordinator, and compares each later event with it. A *static* member has an instance id. Its *successor* joins
+with the same instance id, and can take over its partitions without a rebalance.
+
 *GroupFollowsRequests.* Example: a generation begins without a member that waits for the response to its JoinGroup. Or
 the stored assignment is not the one that the group's leader has sent.
 
@@ -160,7 +165,7 @@ class ClassicRequests(ExchangeChecker):
             self.report_coordinator(DECIDED, f"{did}, but {group.home} had not committed it", event, group.began)
 
     def _is_stored(self, group: _Group, event: ev.GroupAssignment) -> bool:
-        """A group's record is `group=g3[...]`."""
+        """Whether the coordinator's log has committed the generation's record, such as `group=g3[...]`."""
         partition = self.state.ledger.named[group.home]
         log = partition.replica(event.node)
         return any(
@@ -240,14 +245,20 @@ class ClassicRequests(ExchangeChecker):
                 self.report_coordinator(IN_USE, f"{did}, {why}", event, group.began)
 
     def _topics_of(self, group: _Group, member: str) -> Sequence[str]:
-        """A loaded member subscribes to what it was assigned, unless a static one has inherited that."""
+        """Return the topics to which a member is known to subscribe.
+
+        A loaded member subscribes to what it was assigned, unless a static one has inherited that.
+        """
         if member in group.sent or self._instances.get(member, "") is not None:
             return group.sent.get(member, ())
         return [topic_of(partition) for partition in (group.assignment or {}).get(member, ())]
 
 
 def _generation_problem(before: _Group, event: ev.GroupGeneration) -> str | None:
-    """A static member stays even if it does not join again."""
+    """Return a clause that says what is wrong with a new generation, or None.
+
+    `event.members` maps member ids to instance ids. A static member stays even if it does not join again.
+    """
     if event.generation <= before.generation:
         return f"after generation {before.generation}"
     if back := sorted(before.removed.keys() & event.members.keys()):
@@ -291,7 +302,10 @@ def _response_problem(group: _Group, request: ev.GroupRequest, response: ev.Grou
 
 
 def _join_problem(group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> str | None:
-    """Also note the successor of a static member, and the subscriptions of a new generation."""
+    """Return a clause that says what is wrong with a successful JoinGroup response, or None.
+
+    Also note the successor of a static member, and the subscriptions of a new generation.
+    """
     member = response.member or ""
     if member not in group.members and request.instance in group.inherited:
         group.members.add(member)
@@ -306,7 +320,8 @@ def _join_problem(group: _Group, request: ev.GroupRequest, response: ev.GroupRes
         group.told = response.subscriptions
         if group.told.keys() != group.members:
             return f"and told this leader of the members {sorted(group.told)} instead of {sorted(group.members)}"
-    for one in group.sent if member == group.leader else (member,):
+    to_compare = group.sent if member == group.leader else (member,)
+    for one in to_compare:
         if sorted(group.sent[one]) != sorted(group.told.get(one, group.sent[one])):
             return f"but the leader assigns {one} the topics {group.told[one]}. It subscribes to {group.sent[one]}"
     return None

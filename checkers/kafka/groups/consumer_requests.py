@@ -2,6 +2,12 @@
 
 A request is compared with the group just before and just after the coordinator handled it.
 
+The coordinator reports each change as a *snapshot* of the whole group: `why` it changed, the `member` concerned, and
+each member's epoch, topics, and `assigned` and `revoking` partitions. A request's `api` is "consumer-heartbeat" for the
+new protocol; "join", "sync", "heartbeat" and "leave" come from classic members of the same group. Its `generation` is
+the member epoch, and `owned` lists the partitions that the member says it still has. Each `_..._problem` function
+returns a clause for the message, or None if nothing is wrong.
+
 *GroupFollowsRequests.* Example: in the consumer protocol, a coordinator takes a heartbeat that lists no partitions for
 a revocation.
 
@@ -61,10 +67,8 @@ class ConsumerRequests(ExchangeChecker):
 
     @handles()
     def _on_changed(self, group: _Group) -> None:
-        before, request = (
-            self._groups.pop((group.node, group.key), None),
-            self.state.exchanges.handled_at(ev.GroupRequest, group),
-        )
+        before = self._groups.pop((group.node, group.key), None)
+        request = self.state.exchanges.handled_at(ev.GroupRequest, group)
         if not group.is_dropped:
             self._groups[group.node, group.key] = group
         if request is not None and request not in self.state.exchanges.waiting(ev.GroupRequest, group.node, group.key):
@@ -121,7 +125,10 @@ class ConsumerRequests(ExchangeChecker):
             )
 
     def _check_refusal(self, group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> None:
-        """`ConsumerGroupStates` checks the heartbeats of the consumer protocol."""
+        """Check that a member is not refused as unknown, or for an epoch that is its own.
+
+        `ConsumerGroupStates` checks the heartbeats of the consumer protocol.
+        """
         self.compared(SPURIOUS)
         member = group.members.get(request.member)
         if (
@@ -193,10 +200,8 @@ def _assignment_problem(
     if response.assignment is not None:
         is_right = sorted(response.assignment) == sorted(member["assigned"])
         return None if is_right else f"and gave it {response.assignment}. Its assignment is {member['assigned']}"
-    if (
-        None not in (request.topics, request.owned, request.rebalance_timeout_us)
-        or old["assigned"] != member["assigned"]
-    ):
+    has_all_fields = None not in (request.topics, request.owned, request.rebalance_timeout_us)
+    if has_all_fields or old["assigned"] != member["assigned"]:
         return f"but did not send it its assignment {member['assigned']}"
     return None
 

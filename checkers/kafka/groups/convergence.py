@@ -1,5 +1,10 @@
 """GroupEventuallyConverges: after the faults, one consumer owns each subscribed partition.
 
+The *heal* is the event that ends the faults. The recovery period follows it, lasts `quiet_us`, and ends with
+`quiet-end`. The handlers only note what has changed in a group, and when. From the heal on, `before` asks `_problem`
+how each group differs from a converged one, and reports a difference that has lasted too long. A *snapshot* is a
+coordinator's report of a whole group of the consumer protocol (KIP-848).
+
 *GroupEventuallyConverges.* In the consumer protocol, the group must also be Stable, and each consumer must own its
 target. Example: a consumer never sends a heartbeat again after an error. It is removed, and goes on reading what
 another consumer now owns.
@@ -113,6 +118,7 @@ class Convergence(ConsumerChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
+        #: The time that a group and its clients get to react to a change.
         self._bound_us: int = sum(header.recovery_us.get(part, 0) for part in ("groups", "clients"))
         self._join_timeout_us = _us(header, "max.poll.interval.ms") + self._bound_us
         self._metadata_age_us = _us(header, "metadata.max.age.ms") + self._bound_us
@@ -129,6 +135,7 @@ class Convergence(ConsumerChecker):
         self._left_out: Reason | None = None
 
     def before(self, event: Event) -> None:
+        """Check the groups as they are before this event. A converged group is checked again only now and then."""
         heal = self.state.faults.heal
         if heal is None:
             return
@@ -142,11 +149,12 @@ class Convergence(ConsumerChecker):
             group.looked_us = event.time_us
             if any(self._blocks(invocation, name, event.time_us) for invocation in self._open.values()):
                 group.busy_until_us = max(group.busy_until_us, event.time_us)
-            elif (problem := self._problem(name, group, event.time_us)) is None:
+                continue
+            problem = self._problem(name, group, event.time_us)
+            is_last_chance = is_end and not group.has_converged
+            if problem is None:
                 group.has_converged, group.unchecked = True, self._left_out
-            elif is_quiet or (
-                is_end and not group.has_converged and event.time_us >= group.busy_until_us + self._bound_us
-            ):
+            elif is_quiet or (is_last_chance and event.time_us >= group.busy_until_us + self._bound_us):
                 self._report(name, group, problem, is_quiet, heal, event)
 
     @handles()
@@ -205,9 +213,11 @@ class Convergence(ConsumerChecker):
         if event.coordinator_epoch < group.coordinator_epoch:
             return
         if isinstance(event, ev.ConsumerGroupChanged):
-            group.snapshot, group.is_replaced = None if event.is_dropped else event, False
+            group.snapshot = None if event.is_dropped else event
+            group.is_replaced = False
             is_rebalancing = event.why == "downgrade" and event.state == "PreparingRebalance"
-            group.unled_since_us, group.assigned = None if is_rebalancing else event.time_us, frozenset()
+            group.unled_since_us = None if is_rebalancing else event.time_us
+            group.assigned = frozenset()
         elif isinstance(event, ev.GroupGeneration):
             group.snapshot, group.unled_since_us, group.is_replaced = None, None, False
         elif event.why == "replaced" and group.snapshot is None:
@@ -317,6 +327,7 @@ class Convergence(ConsumerChecker):
         return reason is not None
 
     def _is_present(self, consumer: Consumer, group: _Group, now_us: int) -> bool:
+        """Whether the consumer should be a member now. One whose classic JoinGroup may still be open need not."""
         state = consumer.state
         if state is None or consumer.status not in ("subscribed", "joining", "joined"):
             return False

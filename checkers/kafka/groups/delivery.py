@@ -1,5 +1,9 @@
 """Checks polls and commits against what each consumer owns. It needs only the clients' history.
 
+A *gain* is the event in which a consumer gets a partition. In a *hand-over*, an owner commits its position and gives up
+the partition; the next owner must go on exactly there. Each poll is checked for ownership at once. Repeated and skipped
+offsets are collected, and reported at the end unless something else can have moved the group's offset.
+
 *NoRecordAfterRevocation.* Example: a poll has fetched records of orders-0. The consumer gives up the partition in the
 background, and the poll then returns them (KAFKA-20332).
 
@@ -50,6 +54,18 @@ from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import ACKS_ALL
 
 
+class _HandOver(NamedTuple):
+    """A revocation with a commit.
+
+    read: offset -> record, for what the owner had returned.
+    since: the index of the owner's gain.
+    """
+
+    revocation: ev.ConsumerRebalanced
+    read: dict[int, str]
+    since: int
+
+
 class _Repetition(NamedTuple):
     """A poll returned `offset` again.
 
@@ -74,7 +90,7 @@ class _Partition:
     records: offset -> what that poll returned there.
     read: consumer -> offset -> record, for what it has returned since it got the partition.
     in_doubt: the members that have had an indeterminate commit since they got the partition.
-    handed: a revocation with a commit, what that owner had read and the index of its gain, until the next owner reads.
+    handed: the last hand-over, until the next owner reads.
     gaps: (the last offset of one owner, the first of the next, the revocation, the poll).
     """
 
@@ -83,7 +99,7 @@ class _Partition:
     commits: list[tuple[int, Event]] = field(default_factory=list)
     read: dict[str, dict[int, str]] = field(default_factory=dict)
     in_doubt: set[str] = field(default_factory=set)
-    handed: tuple[ev.ConsumerRebalanced, dict[int, str], int] | None = None
+    handed: _HandOver | None = None
     gaps: list[tuple[int, int, ev.ConsumerRebalanced, ev.Poll]] = field(default_factory=list)
     repetitions: list[_Repetition] = field(default_factory=list)
 
@@ -205,8 +221,8 @@ class Delivery(ConsumerChecker):
                 partition.in_doubt.add(member)
             if (
                 partition.handed is not None
-                and member not in ("", partition.handed[0].member)
-                and (offset <= max(partition.handed[1]))
+                and member not in ("", partition.handed.revocation.member)
+                and offset <= max(partition.handed.read)
             ):
                 partition.handed = None
                 self.skip(HAND_OVER, NOT_OBSERVED)
@@ -228,10 +244,13 @@ class Delivery(ConsumerChecker):
                 self.skip(HAND_OVER, NOT_OBSERVED)
             elif read and event.committed:
                 gain = self.state.timeline.consumers.at(event.index - 1)[event.consumer].owned.get(name, event)
-                partition.handed = event, read, gain.index
+                partition.handed = _HandOver(event, read, gain.index)
 
     def _on_poll(self, invocation: Event, event: ev.Poll) -> None:
-        """The threads of a real client may record a commit before the poll that it follows."""
+        """Note the returned records, and check that the consumer owns their partitions.
+
+        The threads of a real client may record a commit before the poll that it follows.
+        """
         group, name = event.group or "", event.consumer
         consumer = self.state.timeline.consumers.now.get(name or "")
         for key, records in event.records.items():
@@ -253,13 +272,16 @@ class Delivery(ConsumerChecker):
                 )
                 continue
             partition.read.setdefault(name, {}).update(records)
-            if partition.handed is not None and consumer.owned[key].index > partition.handed[0].index:
+            if partition.handed is not None and consumer.owned[key].index > partition.handed.revocation.index:
                 self._check_first_records(group, key, partition, event)
 
     def _check_first_records(self, group: str, key: str, partition: _Partition, poll: ev.Poll) -> None:
+        """Compare the first poll after a hand-over with what the former owner had returned."""
         self.compared(HAND_OVER)
         assert partition.handed is not None
-        (revocation, read, since), partition.handed, records = partition.handed, None, poll.records[key]
+        revocation, read, since = partition.handed
+        partition.handed = None
+        records = poll.records[key]
         partition.gaps.append((max(read), records[0][0], revocation, poll))
         repeated = [offset for offset, record in records if read.get(offset) == record]
         deletions = (*self._deleting.values(), *self._maybe_deleted)
@@ -291,7 +313,10 @@ class Delivery(ConsumerChecker):
             self.report(HAND_OVER, message, poll, (revocation.index,), key=key, cause=cause)
 
     def _check_skipped(self, group: str, key: str, partition: _Partition) -> None:
-        """An offset without a known record may be a transaction's marker, which no poll returns."""
+        """Report the records that a commit or a hand-over has passed, although no poll had returned them.
+
+        An offset without a known record may be a transaction's marker, which no poll returns.
+        """
         returned = partition.returned
         known = self._written.get(key, {}) | {
             offset: event for offset, event in returned.items() if partition.records[offset] not in self._uncommitted
@@ -301,9 +326,8 @@ class Delivery(ConsumerChecker):
         for committed, event in partition.commits:
             while offsets and offsets[-1] < committed:
                 offset = offsets.pop()
-                if (offset in returned and returned[offset].index < event.index) or self._may_skip(
-                    NOT_AHEAD, group, key, offset, event
-                ):
+                was_returned = offset in returned and returned[offset].index < event.index
+                if was_returned or self._may_skip(NOT_AHEAD, group, key, offset, event):
                     continue
                 cause = loss_at(self.state, key, offset)
                 if self.is_new(NOT_AHEAD, group, key, cause.reason):
@@ -314,8 +338,9 @@ class Delivery(ConsumerChecker):
                     )
                     self.report(NOT_AHEAD, message, event, (known[offset].index,), key=key, cause=cause)
         for last, first, revocation, poll in partition.gaps:
-            for offset in (one for one in range(last + 1, first) if one in known and one not in returned):
-                if self._may_skip(HAND_OVER, group, key, offset, poll):
+            for offset in range(last + 1, first):
+                is_skipped = offset in known and offset not in returned
+                if not is_skipped or self._may_skip(HAND_OVER, group, key, offset, poll):
                     continue
                 cause = loss_at(self.state, key, offset)
                 if self.is_new(HAND_OVER, key, poll.index, cause.reason):

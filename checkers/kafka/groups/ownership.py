@@ -1,5 +1,10 @@
 """Compares what simulated consumers believe with what their coordinators have decided.
 
+A *gain* is the event in which a consumer gets partitions. It then *claims* them, in its generation or member epoch. A
+claim is *void* if the member has been removed or replaced since, or if the group has changed its protocol. Each gain is
+compared with the other consumers' claims that are not void. *Consumer group* means a group of the consumer protocol
+(KIP-848), as opposed to a classic group.
+
 *NoDoubleClientAssignment.* Example: a late heartbeat of m1 lists what it owned before it gained orders-0. The
 coordinator takes it for the revocation of orders-0, and m2 gets the partition while m1 still reads it.
 
@@ -137,6 +142,10 @@ class Ownership(ConsumerChecker):
         return len(ids - {None}) > 1 or self.state.may_be_deleted(topic, earlier.index)
 
     def _check_gain(self, partition: str, gain: ev.ConsumerRebalanced, consumer: Consumer, other: Consumer) -> None:
+        """Check a consumer's gain of a partition that `other` still claims.
+
+        If the two are in different generations of a classic group, the check waits for the next rebalance of `other`.
+        """
         in_consumer_group = [self._is_in_consumer_group(one) for one in (consumer, other)]
         # A classic group knows only names.
         if any(in_consumer_group) and self._may_differ(topic_of(partition), other.owned[partition], gain):
@@ -171,14 +180,15 @@ class Ownership(ConsumerChecker):
 
     @handles()
     def _on_removed(self, event: ev.GroupMemberRemoved) -> None:
+        """Make the member's claims void, and check that an old request to leave has not removed a joined member."""
         member = event.key, event.member
         self._void[member] = max(self._void.get(member, -1), event.generation)
         self._removed[member] = event
         sent = max(self._sent.get(member, {}).values(), key=lambda one: one.index, default=None)
         if event.why != "left" or sent is None or (sent.coordinator_epoch != event.coordinator_epoch):
             return
-        for consumer in self.consumers_of(member[0]):
-            if consumer.member == member[1] and consumer.state is not None and consumer.status == "joined":
+        for consumer in self.consumers_of(event.key):
+            if consumer.member == event.member and consumer.state is not None and consumer.status == "joined":
                 self.report(
                     SPURIOUS,
                     f"At {seconds(event.time_us)} coordinator {event.node} removed {consumer} from group "
@@ -218,7 +228,7 @@ class Ownership(ConsumerChecker):
             if event.error is None and (removal is None or removal.index < began.index):
                 self.report(
                     LEAVES,
-                    f"At {seconds(event.time_us)} the leave of member {member[1]} from group {event.key} was "
+                    f"At {seconds(event.time_us)} the leave of member {event.member} from group {event.key} was "
                     "acknowledged, but no coordinator had removed the member",
                     event,
                     (began.index,),

@@ -1,5 +1,9 @@
 """Compares the removal of a group's members, in both protocols, with what these members sent.
 
+A removal can be too late or too early. For the first, each member has a *clock* that every response to it starts again.
+The base class reports a clock that passes its `Deadline` while the nodes from `_needs` are healthy. For the second,
+each removal is compared with the request that asked for it, or with the member's timeout.
+
 *SilentMemberRemoved.* Example: a new coordinator starts no sessions for the members that it has loaded, so a crashed
 one keeps its partitions. A member that waits for a response is not silent. A late removal is counted as not checked
 while the coordinator's ISR is below its minimum, or if the run simulates processing times.
@@ -71,7 +75,10 @@ class Sessions(ExchangeChecker, DeadlineChecker):
         self._renew(response, request.key, (member,))
 
     def _note_timeouts(self, member: str, request: ev.GroupRequest) -> None:
-        """The broker sets the session timeout of the consumer protocol, and retries a removal once in each interval."""
+        """Note the timeouts that a member has asked for, and extend its deadline to cover its longest session.
+
+        The broker sets the session timeout of the consumer protocol, and retries a removal once in each interval.
+        """
         place = request.key, member
         session_us = request.session_timeout_us or self._timing["group_consumer_session_timeout_us"]
         timeouts = self._timeouts.setdefault(place, set())
@@ -94,6 +101,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
                     self.start(deadline, event, event.node, group)
 
     def _set_members(self, event: ev.Observation, group: str, members: Iterable[str], renews: bool = True) -> None:
+        """Replace a group's members. With `renews`, all clocks start again; otherwise only those of new members."""
         before, now = self._members.get((event.node, group), set()), {*members}
         self._members[event.node, group] = now
         self._renew(event, group, sorted(before | now if renews else before ^ now))
@@ -134,7 +142,9 @@ class Sessions(ExchangeChecker, DeadlineChecker):
 
     @handles()
     def _check_removal(self, event: ev.GroupMemberRemoved) -> None:
-        self._set_members(event, event.key, self._members.get((event.node, event.key), set()) - {event.member}, False)
+        self._set_members(
+            event, event.key, self._members.get((event.node, event.key), set()) - {event.member}, renews=False
+        )
         self.compared(FOLLOWS)
         if event.why in ("left", "replaced") and not _asks_for(
             self.state.exchanges.handled_at(ev.GroupRequest, event), event
@@ -160,7 +170,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
 
 
 def _asks_for(request: ev.GroupRequest | None, removal: ev.GroupMemberRemoved) -> bool:
-    """An administrator's LeaveGroup may name only the instance id."""
+    """Whether the request asks for this removal. An administrator's LeaveGroup may name only the instance id."""
     if request is None:
         return False
     names_instance = request.instance is not None and request.instance == removal.instance

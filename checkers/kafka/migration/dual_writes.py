@@ -1,5 +1,10 @@
 """Checks that ZooKeeper follows the quorum's committed metadata during dual writes.
 
+In a migration, the KRaft controller copies each committed change to ZooKeeper, so that a rollback stays possible. The
+checker replays both sides into tables. An *entry* is a key of such a table, such as ("topic", name), ("state", topic
+id, partition) or ("config", "topic", name, setting). Each value that the quorum gives an entry is a *version*.
+ZooKeeper may skip versions, but must never go back.
+
 Examples of violations:
 
 - WrittenBehind: the quorum makes broker 2 the leader of orders-0 at offset 90, and broker 3 at offset 95. A deposed
@@ -18,7 +23,7 @@ advances the offset in /migration, so ZooKeeper is never wrong about what it has
 
 from collections.abc import Iterator
 from types import MappingProxyType
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
@@ -57,6 +62,13 @@ WHOLE = Rule(
 )
 
 
+class _Version(NamedTuple):
+    """The value that the quorum's record at this offset gave an entry; None if it removed the entry."""
+
+    offset: int
+    value: Any
+
+
 class DualWrites(MigrationChecker, DeadlineChecker):
     """Keeps every version of each entry in the quorum, and the version that ZooKeeper has reached."""
 
@@ -72,8 +84,8 @@ class DualWrites(MigrationChecker, DeadlineChecker):
         super().__init__(header, state)
         self._ensemble = frozenset(header.zookeepers)
         self._zookeeper, self._quorum = MetadataTables(), MetadataTables()
-        #: entry -> its versions in the quorum, as (offset, value); entry -> index of the version that ZooKeeper has
-        self._versions: dict[Entry, list[tuple[int, Any]]] = {}
+        #: entry -> its versions in the quorum; entry -> index of the version that ZooKeeper has
+        self._versions: dict[Entry, list[_Version]] = {}
         self._places: dict[Entry, int] = {}
         #: The entries whose latest version has not been seen in ZooKeeper.
         self._unwritten: dict[Entry, None] = {}
@@ -112,7 +124,7 @@ class DualWrites(MigrationChecker, DeadlineChecker):
             if offset < self._known_end:
                 continue
             for entry in self._quorum.apply(kind, fields):
-                self._versions.setdefault(entry, []).append((offset, self._quorum.entries.get(entry)))
+                self._versions.setdefault(entry, []).append(_Version(offset, self._quorum.entries.get(entry)))
                 if self._has_taken_over:
                     self._unwritten[entry] = None
                     self._note_owed(entry, event)
@@ -136,6 +148,7 @@ class DualWrites(MigrationChecker, DeadlineChecker):
             self._owed.pop(entry, None)
 
     def _time_oldest_owed(self) -> None:
+        """Run one clock, from the oldest change that ZooKeeper still lacks."""
         oldest = next(iter(self._owed.values()), None)
         if oldest not in self.clocks.values():
             self.clocks.clear()
@@ -159,9 +172,9 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                     WHOLE,
                     f"The operator rolled back at {seconds(event.time_us)}. In ZooKeeper, "
                     f"{describe_entry(entry)} is {is_now}, but the quorum had committed {was} at offset "
-                    f"{self._versions[entry][-1][0]}.",
+                    f"{self._versions[entry][-1].offset}.",
                     event,
-                    against=self._commit_of(self._versions[entry][-1][0]),
+                    against=self._commit_of(self._versions[entry][-1].offset),
                 )
         self._has_taken_over = False
         self._unwritten.clear()
@@ -170,7 +183,7 @@ class DualWrites(MigrationChecker, DeadlineChecker):
         """Check an entry that has changed in ZooKeeper."""
         value, versions = self._zookeeper.entries.get(entry), self._versions.get(entry, [])
         reached = self._places.get(entry, 0)
-        place = next((place for place in range(reached, len(versions)) if versions[place][1] == value), None)
+        place = next((place for place in range(reached, len(versions)) if versions[place].value == value), None)
         self.compared(BEHIND)
         if place is not None:
             self._places[entry] = place
@@ -180,13 +193,13 @@ class DualWrites(MigrationChecker, DeadlineChecker):
             was = next((offset for offset, known in versions if known == value), None)
             why = "The quorum has never committed that value"
             if was is not None:
-                had = versions[reached][0]
+                had = versions[reached].offset
                 why = f"That value is from offset {was}, but ZooKeeper already had the value of offset {had}"
             self.report(
                 BEHIND,
                 f"At {seconds(event.time_us)} ZooKeeper got {value} for {describe_entry(entry)}. {why}.",
                 event,
-                against=self._commit_of(versions[reached][0]) if versions else None,
+                against=self._commit_of(versions[reached].offset) if versions else None,
             )
 
     def _commit_of(self, offset: int) -> Event | None:
@@ -196,14 +209,18 @@ class DualWrites(MigrationChecker, DeadlineChecker):
 
     def _is_known(self, entry: Entry) -> bool:
         """Return False for an entry of a topic that the quorum does not know."""
-        if entry[0] in ("replicas", "state"):
-            return entry[1] in self._quorum.topics
-        if entry[0] == "topic":
-            return self._zookeeper.entries.get(entry) in self._quorum.topics
-        return entry[:2] != ("config", "topic") or ("topic", entry[2]) in self._quorum.entries
+        match entry:
+            case ("replicas" | "state", topic_id, _):
+                return topic_id in self._quorum.topics
+            case ("topic", _):
+                return self._zookeeper.entries.get(entry) in self._quorum.topics
+            case ("config", "topic", name, _):
+                return ("topic", name) in self._quorum.entries
+        return True
 
     @handles()
     def _check_offset(self, event: ev.MigrationWritten) -> None:
+        """Check that ZooKeeper has reached each version up to the offset that the controller wrote to /migration."""
         written = event.offset
         self.compared(UP_TO)
         for entry in list(self._unwritten):
@@ -211,14 +228,14 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                 continue  # The controller got its response late. The later write is compared with its own offset.
             versions, place = self._versions[entry], self._places.get(entry, -1)
             due = [offset for offset, _ in versions[place + 1 :] if offset <= written]
-            if due and self._zookeeper.entries.get(entry) != versions[place + len(due)][1]:
+            if due and self._zookeeper.entries.get(entry) != versions[place + len(due)].value:
                 del self._unwritten[entry]
                 self.report(
                     UP_TO,
                     f"At {seconds(event.time_us)} controller {event.node} recorded that ZooKeeper has the "
                     f"metadata up to offset {written}. But {describe_entry(entry)} is "
                     f"{self._zookeeper.entries.get(entry)} there, and the quorum set it to "
-                    f"{versions[place + len(due)][1]} at offset {due[-1]}.",
+                    f"{versions[place + len(due)].value} at offset {due[-1]}.",
                     event,
                     against=self._commit_of(due[-1]),
                     details=Details(metadata_offsets=(written, due[-1])),

@@ -1,5 +1,8 @@
 """Checks the log of the metadata quorum: committed batches stay at their offsets on a majority of the voters.
 
+The checker rebuilds each voter's log from its appends, truncations and disk losses. A `Batch` covers the offsets from
+`base` to before `end`. A `Commit` is one report of a leader's high watermark: its `end`, and the `last` batch below it.
+
 Examples of violations:
 
 - LogMatching: a leader loses an unsynced batch that a follower already has. It resumes the same epoch and writes
@@ -21,6 +24,7 @@ no majority; `metadata.consistency` checks what observers apply.
 """
 
 from types import MappingProxyType
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
@@ -88,6 +92,13 @@ _COMPONENTS = {"raft-fatal": "Raft replica", "controller-fatal": "controller"}
 Identity = tuple[int, int]
 
 
+class _Committed(NamedTuple):
+    """A committed batch, and the first voter whose high watermark passed it."""
+
+    batch: Batch
+    voter: int
+
+
 class RaftLogRules(BaseChecker):
     """The work for each event is linear in the number of its batches."""
 
@@ -112,14 +123,15 @@ class RaftLogRules(BaseChecker):
         self._ledger = QuorumLedger(state.voters)
         #: identity -> (content, batch before it or None if not known)
         self._known: dict[Identity, tuple[Batch, Identity | None]] = {}
-        #: base offset -> (the committed batch there, the first voter whose high watermark passed it)
-        self._committed: dict[int, tuple[Batch, int]] = {}
+        #: By base offset.
+        self._committed: dict[int, _Committed] = {}
         #: voter -> the offset up to which its log has been compared with the committed batches
         self._compared: dict[int, int] = {}
-        #: voter -> (high watermark, event index), since the voter started
-        self._high_watermarks: dict[int, tuple[int, int]] = {}
+        #: voter -> its last high watermark since it started
+        self._high_watermarks: dict[int, ev.RaftHighWatermark] = {}
         #: leader epoch -> the first and the last high watermark of its leader
         self._reports: dict[int, tuple[Commit, Commit]] = {}
+        #: The highest high watermark of any leader, and the newest epoch whose leader has reported one.
         self._furthest: Commit | None = None
         self._newest_report = -1
         #: leader epoch -> (leader, its log end offset at the election, event index)
@@ -213,7 +225,7 @@ class RaftLogRules(BaseChecker):
 
     def _is_committed(self, batch: Batch) -> bool:
         known = self._committed.get(batch.base)
-        return known is not None and (known[0].epoch, known[0].digest) == (batch.epoch, batch.digest)
+        return known is not None and (known.batch.epoch, known.batch.digest) == (batch.epoch, batch.digest)
 
     @handles()
     def _on_truncate(self, event: ev.RaftTruncate) -> None:
@@ -227,7 +239,7 @@ class RaftLogRules(BaseChecker):
                 f"{event.old_end_offset} to {end}, below its high watermark {high_watermark}. Committed "
                 "records must never be truncated.",
                 event,
-                () if previous is None else (previous[1],),
+                () if previous is None else (previous.index,),
             )
         self._truncate(event, end)
 
@@ -282,15 +294,15 @@ class RaftLogRules(BaseChecker):
         node, end = event.node, event.high_watermark
         previous = self._high_watermarks.get(node)
         self.compared(MONOTONIC)
-        if previous is not None and end < previous[0]:
+        if previous is not None and end < previous.high_watermark:
             self.report(
                 MONOTONIC,
-                f"At {seconds(event.time_us)} the high watermark of voter {node} fell from {previous[0]} to {end}. "
-                "It must never decrease within a process.",
+                f"At {seconds(event.time_us)} the high watermark of voter {node} fell from {previous.high_watermark} "
+                f"to {end}. It must never decrease within a process.",
                 event,
-                (previous[1],),
+                (previous.index,),
             )
-        self._high_watermarks[node] = (end, event.index)
+        self._high_watermarks[node] = event
         if event.state == "leader":
             self._on_leader_high_watermark(event, node, end)
         self._compare_committed(event, node, end)
@@ -380,10 +392,10 @@ class RaftLogRules(BaseChecker):
                 break
             known = committed.get(batch.base)
             if known is None:
-                committed[batch.base] = (batch, node)
+                committed[batch.base] = _Committed(batch, node)
                 continue
             self.compared(CONSISTENT)
-            if known[0].epoch != batch.epoch or known[0].digest != batch.digest or known[0].end != batch.end:
+            if known.batch.epoch != batch.epoch or known.batch.digest != batch.digest or known.batch.end != batch.end:
                 other, other_node = known
                 message = (
                     f"At {seconds(event.time_us)} voter {node} moved its high watermark to {end}. At offset "

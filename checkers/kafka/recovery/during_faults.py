@@ -1,5 +1,10 @@
 """Checks that healthy nodes recover within a time limit, even while other nodes are failing.
 
+A *clock* starts when something needs repair, such as a partition without a leader, and stops when it is repaired.
+`require` starts or stops one. A clock counts only from when the nodes that the repair needs are *healthy*: running,
+connected, and free of faults. Each `_..._needs` method returns alternative sets of such nodes (`Needs`), of which one
+is enough. The base class reports a clock that passes its `Deadline`.
+
 *ControllerBoundedTime.* In ZooKeeper mode it also needs one healthy broker.
 
 *UnfencedBoundedTime*, *LeaderBoundedTime*, *IsrBoundedTime*, *CoordinatorBoundedTime*, *CommitBoundedTime.* This needs
@@ -194,7 +199,8 @@ class DuringFaults(DeadlineChecker):
         """Note for how long the rules were suspended."""
         total_us, kinds, next_us = 0, set(), self.now_us
         for event, until_us in reversed(self._suspensions):
-            total_us, next_us = total_us + max(0, min(until_us, next_us) - event.time_us), event.time_us
+            total_us += max(0, min(until_us, next_us) - event.time_us)
+            next_us = event.time_us
             if isinstance(event, ev.Injected) and until_us > event.time_us:
                 kinds.add(event.f)
         if total_us:
@@ -345,6 +351,7 @@ class DuringFaults(DeadlineChecker):
             self._update_partition(name, event)
 
     def _update_partition(self, name: str, event: Event) -> None:
+        """Start or stop the partition's clocks: for its commits, its leader, its coordinator and its ISR."""
         metadata, leader = self.state.metadata, self._leaders.get(name, _NO_LEADER)
         state = metadata.partitions.get(name)
         if state is None:
@@ -397,6 +404,7 @@ class DuringFaults(DeadlineChecker):
         return [self._with_quorum((), 0, max(self._contested_us, slow_us))]
 
     def _election_needs(self, clock: Clock) -> Iterator[Needs]:
+        """Return who must be healthy: the elected leader, or an ISR member that can replace it."""
         leader = self.state.metadata.partitions[clock.key].leader
         members = [member for member in self._online_isr(clock.key) if member not in self._unregistered]
         if leader < 0 or not self._stays_leader(leader):

@@ -1,5 +1,10 @@
 """Compares the logs of a partition's replicas. The rules are named as in the published TLA+ specifications.
 
+The logs come from the *ledger*, the checkers' own copy of each replica's log. Two logs agree up to an offset exactly if
+they hold the same entry object there, so one `is` compares two prefixes. A log's `outstanding` disk faults are those
+after which it has not yet grown back to its former end. A *fork* is a range of offsets at which replicas may differ,
+because a leader lost them and resumed its epoch. `withdraw` counts a check as not made, with the reason.
+
 *WeakIsr.* Example: leader 1 has the high watermark 10 and the ISR {1, 2}, but the log of replica 2 ends at 9. When the
 high watermark moves, the members of the maximal ISR are checked too (KIP-497).
 
@@ -365,6 +370,7 @@ class Replication(BaseChecker):
         )
 
     def _lacks(self, partition: PartitionLedger, node: int) -> bool:
+        """Whether a replica lacks committed records and is not exempt. An exemption is counted as not checked."""
         log = partition.replica(node)
         if not partition.missing(log):
             return False
@@ -384,7 +390,10 @@ class Replication(BaseChecker):
         if self.state.ledger.is_required(partition, log.entries[offset], event):
             return False
         loss = partition.loss_of(log.entries[offset])
-        return loss is None or log.entries[-1].epoch < loss.start.epoch + loss.start.resumed
+        if loss is None:
+            return True
+        first_new_epoch = loss.start.epoch + 1 if loss.start.resumed else loss.start.epoch
+        return log.entries[-1].epoch < first_new_epoch
 
 
 def _difference(partition: PartitionLedger, one: ReplicaLog, other: ReplicaLog, end: int) -> tuple[int, Cause]:

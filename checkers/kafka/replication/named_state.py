@@ -10,6 +10,7 @@ the last second are not yet due.
 """
 
 from collections import defaultdict
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
@@ -42,6 +43,13 @@ _COORDINATORS: dict[str, tuple[type[ev.CoordinatorEvent], type[ev.CoordinatorEve
 }
 
 
+class _Version(NamedTuple):
+    """A committed state of a partition, and the event that showed it."""
+
+    state: PartitionMetadata
+    event: ev.MetadataApplied
+
+
 class NamedState(BaseChecker):
     """Checks at the end, because a broker can act on metadata before a controller has reported it."""
 
@@ -52,8 +60,8 @@ class NamedState(BaseChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        #: partition -> each of its committed states, with the event that showed it
-        self._versions: dict[str, list[tuple[PartitionMetadata, ev.MetadataApplied]]] = defaultdict(list)
+        #: partition -> its committed states, the oldest first
+        self._versions: dict[str, list[_Version]] = defaultdict(list)
         #: The deletions of logs whose topic nobody had asked to delete.
         self._deletions: list[ev.ReplicaStopped] = []
         self._has_finished = False
@@ -70,7 +78,7 @@ class NamedState(BaseChecker):
             return
         for change in changes.partitions:
             if change.after is not None:
-                self._versions[change.partition].append((change.after, event))
+                self._versions[change.partition].append(_Version(change.after, event))
 
     @handles()
     def _on_stopped(self, event: ev.ReplicaStopped) -> None:
@@ -96,13 +104,11 @@ class NamedState(BaseChecker):
         if name not in self.state.metadata.partitions:
             self.withdraw(EXISTS, DELETED_TOPIC)
             return
-        versions = [
-            (state, event) for state, event in self._versions[name] if state.leader_epoch >= deletion.leader_epoch
-        ]
+        versions = [one for one in self._versions[name] if one.state.leader_epoch >= deletion.leader_epoch]
         if not versions:
             self.withdraw(EXISTS, NOT_YET_DUE)
         elif not any(_is_leaving(state, broker) for state, _ in versions) and self.is_new(name, broker):
-            state, shown = next((one for one in reversed(versions) if one[1].index < deletion.index), versions[0])
+            state, shown = next((one for one in reversed(versions) if one.event.index < deletion.index), versions[0])
             self.report(
                 EXISTS,
                 f"At {seconds(deletion.time_us)} broker {broker} deleted its log of {deletion.key}, "
@@ -128,7 +134,9 @@ class NamedState(BaseChecker):
                     self.withdraw(EXISTS, reason)
                 elif self.is_new(name, node):
                     message = f"At {seconds(end.time_us)} broker {node} {lack} {key_of(name)}, but {_named(state)}"
-                    self.report(EXISTS, message, end, node=node, key=key_of(name), decisive=self._versions[name][-1][1])
+                    self.report(
+                        EXISTS, message, end, node=node, key=key_of(name), decisive=self._versions[name][-1].event
+                    )
 
     def _has_log(self, name: str, node: int, broker: final_state.Broker) -> bool:
         """Whether the broker's process has opened the log and still has it. Only KRaft brokers list their files."""
@@ -139,6 +147,7 @@ class NamedState(BaseChecker):
         return is_open and (broker.cache is not None or broker.logs is None or name in broker.logs)
 
     def _missing_role(self, name: str, state: PartitionMetadata, node: int) -> str | None:
+        """Return the words for a leader that does not lead or has not loaded its partition, or else None."""
         if node != state.leader:
             return None
         partition = self.state.ledger.partitions.get(name)
@@ -156,7 +165,7 @@ class NamedState(BaseChecker):
             return NODE_MISSING
         if self.state.is_deletion_requested(name):
             return DELETED_TOPIC
-        changed_us = max(self._versions[name][-1][1].time_us, self.state.faults.healthy_since([node]))
+        changed_us = max(self._versions[name][-1].event.time_us, self.state.faults.healthy_since([node]))
         if changed_us > end.time_us - GRACE_US:
             return NOT_YET_DUE
         survivors = Survivors(self.header, self.state)

@@ -1,5 +1,9 @@
 """NoNeedlessDisruption: a healthy member is not expelled, fenced or deposed.
 
+Each handler sees one kind of disruption, and asks whether the nodes involved were settled. If they were not, a fault
+explains it, and `compared` counts a check that has passed. If they were, `_report` makes it a violation, provided that
+the timeouts have *slack*: enough room that ordinary latency cannot make them expire.
+
 *NoNeedlessDisruption.* A disruption is needless if the member, the node that it reports to, and the quorum or the
 ensemble are all settled: nothing has ever affected them, or they have had the time to recover (`recovery_us` in the
 header). Faults on other nodes do not matter. Example: a follower of the quorum does not restart its fetch timeout, and
@@ -221,7 +225,10 @@ class Disruptions(BaseChecker):
             self._heard[event.key, event.member] = event
 
     def _check_expulsion(self, event: ev.GroupMemberExpired, sending: ev.GroupHeartbeats) -> None:
-        """A former coordinator's expulsions have no effect. A client may ask any broker for its coordinator."""
+        """Check the session timeout of a member whose client was sending heartbeats.
+
+        A former coordinator's expulsions have no effect. A client may ask any broker for its coordinator.
+        """
         partitions = self.state.metadata.partitions.items()
         home = next((one for name, one in partitions if key_of(name) == event.partition), None)
         if home is None or home.leader != event.node or event.waited_us >= event.time_us:

@@ -1,5 +1,11 @@
 """Checks the markers in the logs against the decisions of coordinators and the transactions of clients.
 
+A coordinator ends a transaction in three steps: it writes the *decision* (PrepareCommit or PrepareAbort), sends a
+*marker* to each partition, and writes CompleteCommit or CompleteAbort. A `State` is one record of the coordinator's
+log. An `Appended` is a record or a marker in a partition. Its `verdict` is COMMIT or ABORT for a marker, and None for a
+record. Its `open_records()` are its producer's records since the previous marker. A record is `replicated` once a
+leader's high watermark has covered it, and *void* if only a deposed leader has it.
+
 Examples of violations:
 
 - DecisionIsFinal: a leader appends COMMIT while PrepareCommit is only in the coordinator's own log; or the coordinator
@@ -130,6 +136,7 @@ class Markers(TransactionChecker):
         return self.state.started_over(new.event, last.entry.offset)
 
     def _check_marker(self, marker: Appended, words: str) -> None:
+        """Check that a replicated decision calls for this marker, and that the marker ends no later transaction."""
         self.compared(DECISION)
         logs, key = self.state.transaction_logs, marker.partition.key
         states = logs.states.get(logs.ids.get(marker.producer_id, ""), [])
@@ -184,6 +191,7 @@ class Markers(TransactionChecker):
 
     @handles()
     def _check_state(self, event: ev.TxnStateWritten) -> None:
+        """Check that a completion follows the same decision, and that each partition has replicated its marker."""
         state = self.state.transaction_logs.states[event.key][-1]
         decision, key = state.previous, event.key
         if state.name not in COMPLETED or decision is None or decision.name == state.name:
@@ -283,6 +291,7 @@ class Markers(TransactionChecker):
         return super().finish()
 
     def _check_ended(self, marker: Appended) -> None:
+        """Check that all records that a committed marker ends belong to one transaction."""
         self.compared(OWN)
         writers = self.state.transactions.writers
         ended = {writers[each.entry.record]: each for each in marker.open_records() if each.entry.record in writers}
@@ -330,10 +339,11 @@ class Markers(TransactionChecker):
         ]
 
     def _check_verdicts(self, transaction: Transaction, records: list[Appended]) -> None:
+        """Check that all markers of a transaction agree with each other and with the result that its client got."""
         offsets = self._offsets_of(transaction)
         ended = [(each, marker) for each in (*records, *offsets) if (marker := each.final_marker) is not None]
-        committed = [pair for pair in ended if pair[1].verdict == COMMIT]
-        aborted = [pair for pair in ended if pair[1].verdict != COMMIT]
+        committed = [(each, marker) for each, marker in ended if marker.verdict == COMMIT]
+        aborted = [(each, marker) for each, marker in ended if marker.verdict != COMMIT]
         outcome = transaction.completion.type
         if committed and (aborted or outcome == FAIL):
             shown = [committed[0], *aborted[:1]]

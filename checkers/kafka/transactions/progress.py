@@ -1,5 +1,9 @@
 """Checks that transactions work again after the faults, using only what the clients saw.
 
+An operation is *late* if it begins when transactions must work again (`late_us`), at or after the *heal* that ends the
+faults. An id is stuck if its late operations keep failing. A partition hangs if its *final read*, at read_committed,
+stops at a last stable offset (`stable`) below the high watermark (`end`), and no transaction may still be open there.
+
 Examples of violations:
 
 - TxnEventuallyEnds: a marker is lost and never sent again, so every new producer gets CONCURRENT_TRANSACTIONS.
@@ -14,6 +18,7 @@ is no failure of the transaction.
 
 from collections.abc import Container
 from types import MappingProxyType
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import NO_DETAILS, Details
@@ -73,6 +78,13 @@ CLEANUP_INTERVAL: TimingName = "transaction_abort_interval_us"
 _KAFKAS_CLEANUP_INTERVAL_US = 10_000_000
 
 
+class _Failure(NamedTuple):
+    """A late operation that has not succeeded."""
+
+    invocation: Event
+    completion: ev.TransactionalOperation
+
+
 class AfterFaults(TransactionChecker):
     """Knows whether the cluster could recover."""
 
@@ -96,10 +108,13 @@ class AfterFaults(TransactionChecker):
         return not keys <= {*hosted, *map(key_of, self.state.metadata.partitions)}
 
     def _is_deleted_for(self, transactional_id: str, key: str, invocation: Event) -> bool:
-        """A producer's sequence continues from its last batch, even if that went to a former topic of the same name."""
+        """Whether a deletion of the partition's topic can affect this operation.
+
+        A producer's sequence continues from its last batch, even if that went to a former topic of the same name.
+        """
         appended = self.state.transaction_logs.appended_for(transactional_id)
         batches = [each for each in appended if each.partition.key == key and each.verdict is None]
-        earlier = sum(each.event.index < invocation.index for each in batches)
+        earlier = len([each for each in batches if each.event.index < invocation.index])
         return self.state.may_be_deleted(topic_of(key), invocation.index) or any(
             each.partition.topic_id in self.state.metadata.removed for each in batches[max(earlier - 1, 0) :]
         )
@@ -150,7 +165,7 @@ class TransactionProgress(AfterFaults):
         super().__init__(header, state)
         self._late: dict[int | None, Event] = {}
         #: transactional id -> its late failures since its last late commit. `_committed` has the ids with one.
-        self._failures: dict[str, list[tuple[Event, ev.TransactionalOperation]]] = {}
+        self._failures: dict[str, list[_Failure]] = {}
         self._committed: set[str] = set()
 
     def is_due(self, event: Event) -> bool:
@@ -177,7 +192,7 @@ class TransactionProgress(AfterFaults):
             if is_own or (not self.is_real and event.error in STATE_ERRORS):
                 return
             if self.is_real or not self.lacks_topic(ENDS, invocation, event):
-                self._failures.setdefault(key, []).append((invocation, event))
+                self._failures.setdefault(key, []).append(_Failure(invocation, event))
         elif isinstance(event, ev.Txn) and event.sends:
             self._committed.add(key)
             self._failures.pop(key, None)
@@ -199,21 +214,22 @@ class TransactionProgress(AfterFaults):
                 self._check_hanging(partition, final, heal)
         return super().finish() if self._committed or self._failures or finals else self.not_applicable()
 
-    def _is_stuck(self, key: str, failures: list[tuple[Event, ev.TransactionalOperation]], heal: ev.Heal) -> bool:
-        last = failures[-1][1]
+    def _is_stuck(self, key: str, failures: list[_Failure], heal: ev.Heal) -> bool:
+        last = failures[-1].completion
         if self.is_real:
             return key not in self._committed and last.time_us >= heal.time_us + heal.quiet_us
         return len(failures) >= _ATTEMPTS or last.error == "TIMED_OUT"
 
-    def _report_id(self, key: str, failures: list[tuple[Event, ev.TransactionalOperation]], heal: Event) -> None:
-        last = failures[-1][1]
+    def _report_id(self, key: str, failures: list[_Failure], heal: Event) -> None:
+        last = failures[-1].completion
+        first = failures[0].invocation
         partitions = [each for _, failure in failures for each in self.state.needed_by(failure)]
         replicas = int(self.header.properties.get(_REPLICAS, 1))
-        is_too_many = replicas > len(self.header.brokers or range(replicas))
+        is_too_many = 0 < len(self.header.brokers) < replicas
         why = f". {TRANSACTIONS_TOPIC} cannot be created, because {_REPLICAS}={replicas} needs more brokers"
         message = (
             f"No transaction of {key} committed in {count(len(failures), 'attempt')} from "
-            f"{seconds(failures[0][0].time_us)} on, although the faults had ended at {seconds(heal.time_us)}. The last "
+            f"{seconds(first.time_us)} on, although the faults had ended at {seconds(heal.time_us)}. The last "
             f"{'transaction' if last.f == 'txn' else 'initTransactions'} ended with {last.error}"
         )
         message += why if is_too_many else ""
@@ -221,10 +237,10 @@ class TransactionProgress(AfterFaults):
             ENDS,
             message,
             last,
-            [failures[-1][0].index],
+            [failures[-1].invocation.index],
             key,
-            self.why_stuck([key], partitions, failures[0][0]),
-            details=Details(times_us=(failures[0][0].time_us,)),
+            self.why_stuck([key], partitions, first),
+            details=Details(times_us=(first.time_us,)),
         )
 
     def _check_hanging(self, partition: str, final: FinalReadCommitted, heal: Event) -> None:

@@ -1,5 +1,10 @@
 """Checks that coordinators end transactions in time, and disturb no producer without a reason.
 
+A `State` is one record of a transactional id in its coordinator's log. It has a `name`, such as Ongoing, and `why` it
+was written, such as "timeout". It is *in memory* if the coordinator has certainly applied it. An append that has failed
+stays in the log but not in memory, so the coordinator need not act on it. A *rival* is another producer with the same
+transactional id. The *heal* is the event that ends the faults.
+
 Examples of violations:
 
 - NoHangingTransaction: at the end, orders-0 has an open transaction, but the coordinator's last state is CompleteAbort.
@@ -75,6 +80,7 @@ class TransactionTimeouts(AfterFaults):
 
     @handles()
     def _check_early(self, event: ev.TxnStateWritten) -> None:
+        """Check that a coordinator has waited long enough before it times out a transaction or expires an id."""
         state = self.state.transaction_logs.states[event.key][-1]
         if state.why not in ("timeout", "expired") or state.previous is None:
             return
@@ -107,6 +113,7 @@ class TransactionTimeouts(AfterFaults):
 
     @handles(*COMPLETIONS)
     def _check_error(self, event: ev.Txn) -> None:
+        """Check that something explains a failed transaction: a fault, the loss of its id, or a missing topic."""
         self.compared(SPURIOUS)
         transaction, producer = self.state.transactions.all[-1], event.producer
         if event.type == OK and event.sends:
@@ -148,7 +155,10 @@ class TransactionTimeouts(AfterFaults):
 
     @handles()
     def _check_late(self, event: ev.TxnStateWritten) -> None:
-        """A coordinator that could write all the time has checked the timeout once in each interval."""
+        """Check that the state before this one did not stay Ongoing for too long after its timeout.
+
+        A coordinator that could write all the time has checked the timeout once in each interval.
+        """
         state = self.state.transaction_logs.states[event.key][-1].previous
         if state is None or state.name != ONGOING:
             return
@@ -192,6 +202,7 @@ class TransactionTimeouts(AfterFaults):
         return is_in_memory(self.header, self.state, state)
 
     def _changes_us(self, partition: str) -> list[int]:
+        """Return the times at which the partition's leader, ISR or coordinator changed."""
         return [change.time_us for change in self.state.timeline.all(*CHANGES, key=partition)]
 
     def finish(self) -> Result:
@@ -208,6 +219,7 @@ class TransactionTimeouts(AfterFaults):
         return super().finish()
 
     def _check_deadline(self, key: str, state: State, until: Event, heal: Event) -> None:
+        """Check that an open state, which lasted until the event `until`, ended in time after the heal."""
         if state.name not in OPEN:
             return
         recovery_us = self.header.recovery_us
@@ -240,6 +252,7 @@ class TransactionTimeouts(AfterFaults):
         )
 
     def _check_known(self, record: Appended) -> None:
+        """Check that the coordinator knows of a record whose transaction is still open at the end of the history."""
         self.compared(HANGING)
         logs, removed, partition = self.state.transaction_logs, self.state.metadata.removed, record.partition
         key = logs.ids.get(record.producer_id, "")

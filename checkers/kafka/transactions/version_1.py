@@ -3,6 +3,13 @@
 In version 1 all transactions of a producer have the same epoch. So a delayed request of one transaction acts on the
 next: an EndTxn or a marker ends it, or a batch or offsets join it. The finding stays a violation; its message names
 the flaw.
+
+Example: a producer sends EndTxn(abort) twice, because the first attempt times out. That attempt arrives during the next
+transaction, and aborts the records that it has written so far.
+
+A finding's `Subject` names its transactional ids and the range of events that it rests on. Each `_late_...` function
+finds one kind of delayed request in a simulated run, and yields its event with a clause for the message. The first such
+event within the subject's range is the evidence.
 """
 
 from collections.abc import Iterator, Sequence
@@ -67,20 +74,19 @@ def _resent_requests(timeline: Timeline, transactions: Sequence[Transaction]) ->
 
 def _late_ends(shared: SharedState, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
     """Yield the decisions that the running transaction had not asked for, but an earlier one in its epoch had."""
+    # (transactional id, producer) -> the markers that its earlier transactions have asked for
     asked: dict[tuple[str, str], set[str | None]] = {}
     for transaction in transactions:
         earlier = asked.setdefault((transaction.id, transaction.completion.producer), set())
         verdict = {"commit": COMMIT, "abort": ABORT}.get(transaction.completion.end or "")
         for state in shared.transaction_logs.states.get(transaction.id, ()):
             event = state.event
-            if (
-                state.why == "end"
-                and PREPARED.get(state.name) in earlier
-                and state.producer_id == transaction.completion.producer_id
-                and transaction.invocation.index < event.index < _next_index(transactions, transaction)
-                and (event.time_us <= transaction.ending_us or PREPARED[state.name] != verdict)
-                and _was_requested(shared.timeline, event, PREPARED[state.name])
-            ):
+            is_like_earlier_end = state.why == "end" and PREPARED.get(state.name) in earlier
+            if not is_like_earlier_end or state.producer_id != transaction.completion.producer_id:
+                continue
+            is_during = transaction.invocation.index < event.index < _next_index(transactions, transaction)
+            is_unasked = event.time_us <= transaction.ending_us or PREPARED[state.name] != verdict
+            if is_during and is_unasked and _was_requested(shared.timeline, event, PREPARED[state.name]):
                 yield event, f"a delayed EndTxn of an earlier transaction ended the {transaction}"
         earlier.add(verdict)
 
@@ -127,16 +133,15 @@ def _late_appends(
                 yield other.event, f"a delayed batch joined the next transaction in {key}"
     for record in logs.effective():
         writer = writers.get(record.entry.record)
-        if (
-            writer is not None
-            and writer in transactions
-            and any(
-                each.id == writer.id
-                and writer.completion.index < each.invocation.index < record.event.index
-                and each.completion.producer == writer.completion.producer
-                for each in transactions
-            )
-        ):
+        if writer is None or writer not in transactions:
+            continue
+        has_next_begun = any(
+            each.id == writer.id
+            and writer.completion.index < each.invocation.index < record.event.index
+            and each.completion.producer == writer.completion.producer
+            for each in transactions
+        )
+        if has_next_begun:
             yield record.event, f"a delayed batch joined the next transaction in {record.partition.key}"
 
 
@@ -146,12 +151,8 @@ def _late_offsets(logs: TransactionLogs, transactions: Sequence[Transaction]) ->
         key, offsets = logs.ids.get(accepted.producer[0]), accepted.offsets
         begun = [each for each in transactions if each.id == key and each.invocation.index < accepted.index]
         running = max(begun, key=lambda each: each.invocation.index, default=None)
-        if (
-            running is not None
-            and running.completion.offsets != offsets
-            and any(
-                each.completion.offsets == offsets and each.completion.producer == running.completion.producer
-                for each in begun
-            )
-        ):
+        if running is None or running.completion.offsets == offsets:
+            continue
+        of_producer = (each for each in begun if each.completion.producer == running.completion.producer)
+        if any(each.completion.offsets == offsets for each in of_producer):
             yield accepted, f"a delayed TxnOffsetCommit of an earlier transaction joined the {running}"

@@ -7,6 +7,16 @@ A string that was read ends with an appended piece. Removing the piece gives the
 put or to the initial value. All strings that descend from one put form an uninterrupted chain: a block (see `blocks`).
 A piece that was never read was appended at the end of some block.
 
+The steps are:
+
+1. Trace each string that was read back to its put (`_Strings.read`). Each string of a chain is a `Value`, with the
+   operation that wrote it and its reads.
+2. Check the blocks against real time: none may contradict itself, and no two may each have to precede the other.
+3. Put the blocks in order, and fit each unread append into the gap after one of them. A `Ladder` numbers the blocks and
+   gaps as *levels*, and knows which levels real time allows for an operation.
+
+If a piece was appended several times, steps 2 and 3 are tried for each way to match its appends to the strings.
+
 The checker does not decide a history with:
 - a string that was put twice, a delete, or a string that can be split into pieces in several ways;
 - pieces that repeat so often that there are too many ways to match them to appends;
@@ -109,6 +119,11 @@ class _Strings:
         self.values[text].reads.append(read)
 
     def _tie(self, before: str, piece: str, after: str) -> None:
+        """Note that appending `piece` turned `before` into `after`.
+
+        Raises _RefutedError if `before` has another successor, or if the piece is needed more often than it was
+        appended.
+        """
         other = self.following.setdefault(before, after)
         if other is not after:
             operations = self.pieces[piece][0], self.pieces[other[len(before) :]][0]
@@ -159,6 +174,7 @@ def _decide(
     appended_first: str | None,
     spend: Spend,
 ) -> tuple[PartOutcome | None, list[str]]:
+    """Return the outcome (None if undecided), and the strings that may come from either a put or an append."""
     strings = _Strings(initial, appended_first=appended_first)
     strings.values[initial] = Value(initial, None)
     reads = []
@@ -228,6 +244,7 @@ def _any_assignment(strings: _Strings, spend: Spend) -> PartOutcome | None:
 
 
 def _in_blocks(strings: _Strings, spend: Spend) -> PartOutcome | None:
+    """Decide the history for one matching of appends to strings. Return None if it stays undecided."""
     blocks = []
     used: dict[Operation, int] = {}
     for links in paced(strings.chains(), spend):
@@ -277,4 +294,5 @@ def _called(operation: Operation) -> int:
 
 
 def _gap(level: int) -> int:
+    """Return the first gap at or above this level. Gaps have the odd numbers."""
     return level | 1

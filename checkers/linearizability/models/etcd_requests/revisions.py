@@ -1,8 +1,14 @@
-"""Uses what the revisions and the watches of a report say.
+"""Prepares a report of etcd's robustness tests for the linearizability search, using its revisions and watches.
+
+A *revision* numbers the changes of the whole store, and responses carry it. A *failed* (`crashed`) write is one whose
+result is unknown.
 
 A failed write may take effect at any later time, and hundreds of them make a search endless. But each change makes
 exactly one revision. So a failed write has made one that no acknowledged write has made, and that fits what watches and
 reads have seen of it. Otherwise nobody has seen its effect, and the verdict is the same without it.
+
+Example: acknowledged writes have made revisions 2 and 4, and a watch saw a put of x at revision 3. A failed put of that
+value to x is kept, and may make only revision 3. A failed put to y is dropped.
 
 What a watch or a read has seen of an old revision becomes an operation that is legal only at that revision.
 """
@@ -145,6 +151,7 @@ def _narrowed(
 
 
 def _can_make(steps: Sequence[TxnStep], changes: Iterable[Change]) -> bool:
+    """Whether one branch of a transaction writes, and has a step for each of these changes."""
     writes = [step for step in steps if step[0] != "range"]
     return bool(writes) and all(any(_is_step(change, step) for step in writes) for change in changes)
 
@@ -157,6 +164,7 @@ def _is_step(change: Change, step: TxnStep) -> bool:
 
 
 def _asked_revision(operation: Operation) -> int:
+    """Return the revision that a range or a compaction names, or else 0."""
     request = operation.argument
     if isinstance(request, Range):
         return request.revision
@@ -196,7 +204,10 @@ def _old_ranges(returned: Sequence[Operation], times: _Times) -> Iterator[Operat
 
 
 def _account_for_fields(results: Sequence[Found | StepResult], reading: ReadContext) -> None:
-    """An older layout lacks a field everywhere. Today's omits a zero, which no key can have."""
+    """Add a note for a field that all responses lack, and a gap for one that only some lack.
+
+    An older layout lacks a field everywhere. Today's omits a zero, which no key can have.
+    """
     kvs = [one for found in results for one in found.kvs]
     for name, values in (
         ("Version", [one.version for one in kvs]),
