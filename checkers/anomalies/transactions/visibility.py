@@ -7,6 +7,10 @@ transaction T2 that wrote x is *visible* to that read, then T2 committed before 
 - read atomic: what any read of the transaction observed and, with sessions, the earlier transactions of its process;
 - causal consistency: the transitive closure of that.
 
+Transactions are numbers. The `source` of a read is the transaction whose write it returned, or INITIAL. For each
+transaction, `seen` has its `reads`, the keys that it has `written`, and the writers that it has `observed`, each with
+the index of the first read that shows it. Its *parents* are the transactions that are directly visible to it.
+
 The functions here yield `(T2, read)`. They leave out pairs that follow from others, as in Møldrup and Pavlogiannis,
 *AWDIT* (PLDI 2025).
 """
@@ -47,7 +51,8 @@ def directly_visible(seen: Observed, *, atomic: bool, sessions: bool, spend: Spe
                 by_key[read.key] = [index]
         for writer, first in seen.observed[node].items():
             written = all_written[writer]
-            for key in written if len(written) <= len(by_key) else by_key:
+            fewer_keys = written if len(written) <= len(by_key) else by_key
+            for key in fewer_keys:
                 if key in by_key and key in written:
                     indexes = by_key[key]
                     start = 0 if atomic else bisect_right(indexes, first)
@@ -129,6 +134,7 @@ class CausalPast:
                 within = writers[bisect_left(writers, begin) : bisect_left(writers, begin + BLOCK)]
                 masks[read.key] = sum(1 << (at - begin) for at in within)
             low, high = max(first - begin, 0), min(last - begin + 1, BLOCK)
+            # The reader's ancestors that wrote the key, within the range of the query.
             bits = past.get(read.reader, 0) & masks[read.key] & ((1 << high) - (1 << low))
             if not bits:
                 continue

@@ -55,6 +55,7 @@ def find_contradiction(partition: Partition, reader: Reader) -> Damage | None:
 
 
 def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
+    """Yield the records that were seen at a wrong offset, and then those whose order contradicts real time."""
     batches = () if partition.log is None else partition.log.batches
     stored = {batch.offset + place: record for batch in batches for place, record in enumerate(batch.records)}
     kept, earliest = set(stored.values()), dict[int, _Seen]()
@@ -72,15 +73,16 @@ def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
             )
         if seen.event.time_us < first.event.time_us:
             earliest[seen.offset] = seen
-    last: tuple[int, Send] | None = None
+    # Of the sends up to the current offset, the one that was sent last.
+    late: Send | None = None
+    late_offset = -1
     for offset, _, send in batches:
-        if send is not None and (last is None or send.sent.time_us > last[1].sent.time_us):
-            last = offset, send
-        if last is not None and offset in earliest and earliest[offset].event.time_us < last[1].sent.time_us:
-            late = last[1]
+        if send is not None and (late is None or send.sent.time_us > late.sent.time_us):
+            late, late_offset = send, offset
+        if late is not None and offset in earliest and earliest[offset].event.time_us < late.sent.time_us:
             yield _contradiction(
                 partition,
-                f"{earliest[offset]}, but {late.records[0]!r} at offset {last[0]} was sent only at "
+                f"{earliest[offset]}, but {late.records[0]!r} at offset {late_offset} was sent only at "
                 f"{seconds(late.sent.time_us)}",
                 late.answer or late.sent,
                 late.sent,
@@ -89,7 +91,10 @@ def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
 
 
 def _sightings(partition: Partition, kept: set[str]) -> Iterator[_Seen]:
-    """A write with acks=1 may be lost, but if its only copy is in the log, it is where it was acknowledged."""
+    """Yield what acknowledgements and reads say about each offset. `kept` has the records of the final log.
+
+    A write with acks=1 may be lost, but if its only copy is in the log, it is where it was acknowledged.
+    """
     for send in partition.sends:
         if send.acks == ACKS_ALL:
             event = send.promise

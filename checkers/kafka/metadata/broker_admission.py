@@ -106,26 +106,27 @@ class BrokerAdmission(BaseChecker):
         noted = self._shutdowns.pop((event.node, event.broker), None)
         if noted is None or event.state == "UNFENCED":
             return
+        moved_offset, moved_event = noted
         self.compared(ONE_CHANGE)
-        if event.awaited_offset > noted[0]:
+        if event.awaited_offset > moved_offset:
             self.report(
                 ONE_CHANGE,
                 f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
                 f"broker {event.broker} only after all others had applied offset {event.awaited_offset}. Offset "
-                f"{noted[0]} had already moved its leaderships (event {noted[1]}).",
+                f"{moved_offset} had already moved its leaderships (event {moved_event}).",
                 event,
-                (noted[1],),
-                details=Details(metadata_offsets=(noted[0],)),
+                (moved_event,),
+                details=Details(metadata_offsets=(moved_offset,)),
             )
-        elif event.state == "SHUTDOWN_NOW" and event.awaited_offset < noted[0]:
+        elif event.state == "SHUTDOWN_NOW" and event.awaited_offset < moved_offset:
             self.report(
                 ONE_CHANGE,
                 f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
-                f"broker {event.broker} without waiting for the others to apply offset {noted[0]}, which moved its "
-                f"leaderships (event {noted[1]}).",
+                f"broker {event.broker} without waiting for the others to apply offset {moved_offset}, which moved "
+                f"its leaderships (event {moved_event}).",
                 event,
-                (noted[1],),
-                details=Details(metadata_offsets=(noted[0],)),
+                (moved_event,),
+                details=Details(metadata_offsets=(moved_offset,)),
             )
 
     @handles()

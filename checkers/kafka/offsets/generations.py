@@ -13,6 +13,7 @@ retention and is deleted (KAFKA-4682).
 
 from collections import defaultdict
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
@@ -44,16 +45,25 @@ IN_USE = Rule(
 )
 
 
+class _Owner(NamedTuple):
+    """The member to which a generation has assigned a partition."""
+
+    member: str
+    generation: int
+
+
 @dataclass(slots=True)
 class _GroupState:
     """What one coordinator, in one coordinator epoch, has decided.
 
-    assigned: partition -> (member, generation).
+    members: member id -> its instance id, if it is static.
+    removed: member id -> the event that removed it.
+    assigned: partition -> its owner.
     """
 
     members: dict[str, str | None] = field(default_factory=dict)
     removed: dict[str, Event] = field(default_factory=dict)
-    assigned: dict[str, tuple[str, int]] = field(default_factory=dict)
+    assigned: dict[str, _Owner] = field(default_factory=dict)
 
 
 class Generations(BaseChecker):
@@ -63,6 +73,7 @@ class Generations(BaseChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
+        #: By group, coordinator and coordinator epoch.
         self._groups: dict[tuple[str, int | None, int], _GroupState] = defaultdict(_GroupState)
 
     def _group(self, event: ev.GroupEvent | ev.OffsetsAccepted) -> _GroupState:
@@ -105,7 +116,7 @@ class Generations(BaseChecker):
         group.members.pop(member, None)
         if event.why == "replaced":
             # Static membership: the instance's new member takes over what the old one owned.
-            group.assigned = {key: owner for key, owner in group.assigned.items() if owner[0] != member}
+            group.assigned = {key: owner for key, owner in group.assigned.items() if owner.member != member}
 
     @handles()
     def _assignment(self, event: ev.GroupAssignment) -> None:
@@ -123,9 +134,10 @@ class Generations(BaseChecker):
                         event,
                         details=Details(keys=(partition,)),
                     )
-        group.assigned = {partition: (member, generation) for partition, member in owners.items()}
+        group.assigned = {partition: _Owner(member, generation) for partition, member in owners.items()}
 
     def _check_membership(self, event: ev.OffsetsAccepted) -> None:
+        """Check the member, the generation and the partitions of a commit. The subclass calls this."""
         group, member = self._group(event), event.member
         generation, current = event.generation, event.current_generation
         if generation < 0 or event.protocol is not None:
@@ -160,25 +172,26 @@ class Generations(BaseChecker):
             )
         for partition in event.offsets:
             owner = group.assigned.get(partition)
-            if owner is not None and owner[1] == generation and owner[0] != member:
+            if owner is not None and owner.generation == generation and owner.member != member:
                 self.report(
                     OWNER,
-                    f"{accepted} for {partition}, which is assigned to member {owner[0]} in that generation",
+                    f"{accepted} for {partition}, which is assigned to member {owner.member} in that generation",
                     event,
                     against=self._last(event, ev.GroupAssignment),
                     details=Details(keys=(partition,)),
                 )
 
     def _check_unused(self, event: ev.Tombstone) -> None:
+        """Check that no member uses the offset or the group that a tombstone deletes. The subclass calls this."""
         self.compared(IN_USE)
         group, partition = self._group(event), event.of
         owner = group.assigned.get(partition or "")
         ended = f"{'expired' if event.f == 'offset-expired' else 'was deleted'} at {seconds(event.time_us)}"
-        if owner is not None and owner[0] not in group.removed:
+        if owner is not None and owner.member not in group.removed:
             self.report(
                 IN_USE,
                 f"The offset of group {event.key} for {partition} {ended}, although the partition is "
-                f"assigned to member {owner[0]}",
+                f"assigned to member {owner.member}",
                 event,
                 against=self._last(event, ev.GroupAssignment),
                 details=Details(keys=(str(partition),)),

@@ -1,4 +1,8 @@
-"""A promise is durable before it is sent, and is never withdrawn.
+"""Checks that a promise is durable before it is sent, and is never withdrawn.
+
+A *promise* is a message on which other nodes rely: a vote, an accepted epoch, an acknowledged offset, or a range of
+producer ids. Its event says `what` kind it is, the `promised` value, and the `durable` value that the node's disk had
+at that moment.
 
 *DurableBeforePromised.* Example: a learner acknowledges epoch 5 while the fsync of its accepted epoch is still running.
 
@@ -10,7 +14,7 @@ follower truncates records that it has fetched from the leader of its current ep
 """
 
 from types import MappingProxyType
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import NO_DETAILS, Details
@@ -39,6 +43,14 @@ KEPT = Rule(
 _PRODUCER_IDS = ("producer id", "producer id block")
 
 
+class _Vote(NamedTuple):
+    """A vote in the metadata quorum, with the index of the event that showed it."""
+
+    epoch: int
+    candidate: int
+    event: int
+
+
 class Promises(BaseChecker):
     """Constant time for each event, except for producer ids."""
 
@@ -52,8 +64,8 @@ class Promises(BaseChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        #: voter -> the epoch and the candidate of its last vote, and the event
-        self._votes: dict[int | None, tuple[int, int, int]] = {}
+        #: voter -> its last vote
+        self._votes: dict[int | None, _Vote] = {}
         #: ZooKeeper server -> its last promise of an accepted epoch
         self._accepted: dict[int | None, ev.Promise] = {}
         self._producer_ids: dict[str, list[ev.Promise]] = {what: [] for what in _PRODUCER_IDS}
@@ -77,7 +89,8 @@ class Promises(BaseChecker):
             return
         durable = event.durable
         self.compared(DURABLE)
-        if durable != promised if what == "vote" else durable < promised:
+        is_durable = durable == promised if what == "vote" else durable >= promised
+        if not is_durable:
             details = Details(metadata_offsets=(promised,)) if what == "fetch offset" else NO_DETAILS
             self._report_not_durable(event, f"promised the {what} {promised}", durable, details)
         if what == "current epoch":
@@ -100,14 +113,16 @@ class Promises(BaseChecker):
         given = self._votes.get(event.node)
         # A former leader needs no vote in memory: it remains the leader of its epoch.
         kept = event.node if event.leader == event.node or durable_vote == event.node else vote
-        if given is not None and given[0] == epoch:
+        if given is not None and given.epoch == epoch:
             self.compared(KEPT)
-            if given[1] != kept:
+            if given.candidate != kept:
                 self._report_withdrawn(
-                    event, f"became {state} in epoch {epoch} without its vote for {given[1]} in that epoch", given[2]
+                    event,
+                    f"became {state} in epoch {epoch} without its vote for {given.candidate} in that epoch",
+                    given.event,
                 )
         if vote is not None:
-            self._votes[event.node] = (epoch, vote, event.index)
+            self._votes[event.node] = _Vote(epoch, vote, event.index)
 
     @handles()
     def _on_truncation(self, event: ev.RaftTruncate) -> None:
@@ -139,7 +154,8 @@ class Promises(BaseChecker):
     def _on_producer_ids(self, event: ev.Promise, what: str, first: int, end: int) -> None:
         self.compared(KEPT)
         for other in self._producer_ids[what]:
-            if first < other.promised[1] and other.promised[0] < end:
+            other_first, other_end = other.promised
+            if first < other_end and other_first < end:
                 self._report_withdrawn(
                     event, f"used the {what} [{first}, {end}), which overlaps one of node {other.node}", other.index
                 )

@@ -133,7 +133,7 @@ class UnplacedWrite:
 class HoleAssignment:
     """An assignment of writes to holes.
 
-    makers: level -> its write.
+    writers: level -> its write.
     unfilled: the first hole that no write can fill.
     exact: whether no other assignment could be better.
     left: the writes that fill no hole.

@@ -6,6 +6,9 @@
 Versions with no known writer are filled with crashed writes: by value if the value was read, otherwise in the order of
 their calls. A failed cas must see, at some time in its interval, a version other than the one that it expected.
 
+A version without a known writer is a *hole*. When all are filled, a `Ladder` checks real time: no operation may see or
+make a version and return before another is called that shows this version was not yet reached.
+
 The checker does not decide a history with writes or reads that returned no version. It also gives up if the verdict
 depends on which of several crashed writes of one value took effect.
 """
@@ -28,12 +31,21 @@ from fencepost.histories.notation import literal
 
 NAME = "versions"
 
+#: The expected version of an unconditional write.
 _ANY = -1
 
 
 @dataclass(slots=True)
 class _Versions:
-    """The operations, grouped by what they show about each version."""
+    """The operations, grouped by what they show about each version.
+
+    first: the initial version.
+    writers: version -> the write that made it.
+    reads: each read with the version that it saw.
+    values: version -> its value, and the first operation that showed it (None for the initial value).
+    candidates: the crashed writes, which may fill holes.
+    refused: each failed cas with the version that it expected.
+    """
 
     first: int
     writers: dict[int, Operation] = field(default_factory=dict)
@@ -162,6 +174,7 @@ def _too_late(found: Contradiction) -> PartOutcome:
 
 
 def _unmade(known: _Versions, version: int) -> PartOutcome:
+    """Return the violation for a hole that no write can fill."""
     _, by = known.values.get(version, (None, None))
     if by is not None:
         return _invalid(f"{by.words()}, but no write can have given version {version} that value", by)

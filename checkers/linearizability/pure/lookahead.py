@@ -1,5 +1,10 @@
 """Detects configurations that must fail, because a state that is still needed cannot occur again.
 
+The search for a linearization walks along the calls and returns of a *part* of the history. The `Window` has its
+position, and the operations that are pending there. A *configuration* is a state of the model, with bit sets of the
+pending (`done`) and the crashed operations that are already linearized. Operations of one *class* have the same effect
+on every state. States and classes are numbers.
+
 Most operations need one state or produce one. A read needs the value that it returned, a write produces its value, and
 a successful compare-and-set does both. All intervals are known in advance. So after each change of state, two tests can
 detect a wrong move that would otherwise fail a hundred returns later:
@@ -52,6 +57,7 @@ class Lookahead:
     def __init__(self, part: Part, window: Window) -> None:
         self._part = part
         self._window = window
+        #: class -> the only state that accepts it; -> the state that it produces. `_NONE` if there is no such state.
         self._needs: dict[int, int] = {}
         self._gives: dict[int, int] = {}
         self._timelines: dict[int, Timeline] = {}
@@ -97,7 +103,7 @@ class Lookahead:
         part = self._part
         self._timelines = {state: Timeline([], [], [], []) for state in states}
         for place, event in enumerate(part.events):
-            if event < 0:
+            if event < 0:  # a return
                 continue
             pending = part.pendings[event]
             class_id = part.crashed[part.crashed_class[event]].class_id if pending is None else pending.class_id
@@ -159,7 +165,8 @@ class Lookahead:
         for crashed, called in zip(self._part.crashed, self._window.called, strict=True):
             if not called or self._gives[crashed.class_id] != state:
                 continue
-            if not configuration.crashed >> crashed.shift + called - 1 & 1:
+            last_called_bit = crashed.shift + called - 1
+            if not (configuration.crashed >> last_called_bit) & 1:
                 return True
         return False
 

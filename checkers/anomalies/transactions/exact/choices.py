@@ -1,5 +1,10 @@
 """Searches the orders of writes that pruning leaves open.
 
+An isolation level holds if the writes of each key have an order that leaves a graph of "must happen before" acyclic.
+Its nodes are *events*: the starts and commits of transactions (`event // width`), and helper nodes called *junctions*.
+*Pruning* has already added the orders that are forced. A *choice* says which of two writes comes first, and adds edges,
+each from a `tail` to a `head`. For the SAT solver it is a *literal*: a number whose negation is the opposite choice.
+
 Most open pairs of writes never matter, so they become variables lazily. The search keeps one order of all events. If
 two writes of a key conflict in it, the search chooses which comes first, and moves the events accordingly. A choice
 that closes a cycle gives a clause: not all choices on this cycle. Only if both orders of a pair close a cycle is the
@@ -68,7 +73,8 @@ class ChoiceSearch:
         graph, keys = self._graph, dict[Any, None]()
         for moved in self.order.moved:
             # The junction of a version's reads stands for its readers.
-            for event in graph.before[moved][:1] if moved >= graph.first_junction else (moved,):
+            events = graph.before[moved][:1] if moved >= graph.first_junction else (moved,)
+            for event in events:
                 if event < graph.first_junction:
                     keys.update(dict.fromkeys(graph.problem.sources[event // graph.width]))
                     keys.update(dict.fromkeys(graph.problem.written[event // graph.width]))
@@ -88,14 +94,16 @@ class ChoiceSearch:
         return any(self._apply(one) for one in sorted((literal, -literal), key=self._distance))
 
     def _distance(self, literal: int) -> int:
+        """Return how far the worst edge of a choice leads backward in the present order."""
         position = self.order.position
-        return max(position[tail] - position[head] for tail, head in self._graph.edges_of(*self._choices[literal][:3]))
+        key, first, second, _ = self._choices[literal]
+        return max(position[tail] - position[head] for tail, head in self._graph.edges_of(key, first, second))
 
     def _apply(self, literal: int) -> bool:
         """Add the edges of a choice. If they close a cycle, add a clause instead, and return False."""
         choice = self._choices[literal]
         self._applied[literal] = None
-        for ends in self._graph.edges_of(*choice[:3]):
+        for ends in self._graph.edges_of(choice.key, choice.first, choice.second):
             if cycle := self.order.make_room(Edge(*ends, choice)):
                 clause = tuple(sorted(-self._literals[one] for one in choices_on(cycle)))
                 if self._cycles.setdefault(clause, cycle) is cycle:
@@ -109,7 +117,7 @@ class ChoiceSearch:
     def _retract(self, literal: int) -> None:
         choice = self._choices[literal]
         del self._applied[literal]
-        for tail, head in self._graph.edges_of(*choice[:3]):
+        for tail, head in self._graph.edges_of(choice.key, choice.first, choice.second):
             owners = self._owners.get((tail, head), [])
             if choice in owners:
                 owners.remove(choice)
@@ -134,6 +142,7 @@ class ChoiceSearch:
 
     def _contradicting_cycles(self) -> list[list[Edge]]:
         """Return the cycles of an unsatisfiable core, which has no clause to spare if it is small."""
+        # Each clause gets a selector: a new variable that switches it on.
         cycles = dict(enumerate(self._cycles.items(), len(self._literals) + 1))
         with Solver(self._graph.spend) as solver:
             for selector, (clause, _) in cycles.items():
