@@ -178,6 +178,7 @@ def advise(
             Assessment(subject, simulator.table(subject, listed, "simulating failures"))
             for subject, listed in zip(subjects, cases, strict=True)
         ]
+        # The rows of the JSON field `threats`. The first group that loses data in one finds the settings for it.
         unexplained = [name for name, row in ROWS.items() if row.threat and plan.explains_threats]
         for group, listed in zip(groups, cases, strict=True):
             group.problems = problems(group.subject, known, group.table)
@@ -185,7 +186,7 @@ def advise(
             of_machines = simulator.table(group.subject, _machine_cases(group, known.deployment), "simulating failures")
             group.table = with_problems(with_facts(group.table, known.deployment, of_machines), group.problems)
             if any(one.voids and not one.changes for one in group.problems):
-                continue
+                continue  # a problem makes the simulated losses meaningless, and no change removes it
             start = _without_problems(group)
             group.improvements = (
                 search if start is group.subject else _search(simulator, start, release)

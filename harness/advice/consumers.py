@@ -1,5 +1,8 @@
 """When a consumer group can lose its position, and what its consumers do then.
 
+This is a section of the output of `advise`. Its `table` has a *row* for each kind of simulated failure. A row's
+`records` and `offsets` are true if that failure lost acknowledged records or committed offsets.
+
 Sources: KIP-211 (expiry of offsets), KIP-320 (detection of truncation), and the consumer's documentation of
 auto.offset.reset.
 """
@@ -31,18 +34,13 @@ def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[
     lines = [("expiry", f"A group's offsets expire when {since} for {_minutes(minutes)} ({RETENTION}={minutes}).")]
     lines.append(("offsets", _of_offsets_topic(advice)))
     truncating = [name for name, row in table.items() if row.records]
-    lines.append(
-        (
-            "log",
-            "Retention can delete records that a group has not read."
-            + (
-                f" A loss of records ({_from(truncating)}) truncates the log, possibly below the group's position. "
-                "The Java consumer since 2.3 then continues where the logs diverge, if it can detect that."
-                if truncating
-                else ""
-            ),
+    of_log = "Retention can delete records that a group has not read."
+    if truncating:
+        of_log += (
+            f" A loss of records ({_from(truncating)}) truncates the log, possibly below the group's position. "
+            "The Java consumer since 2.3 then continues where the logs diverge, if it can detect that."
         )
-    )
+    lines.append(("log", of_log))
     given = auto_offset_reset or "latest"
     does = _RESETS.get(_ALIASES.get(given, given).partition(":")[0], "does what its client library defines")
     source = "" if auto_offset_reset else " (the default)"
@@ -62,6 +60,7 @@ def _of_offsets_topic(advice: Advice) -> str:
 
 
 def _from(names: list[str]) -> str:
+    """Name the first row and count the others: "disk and 2 other rows"."""
     return names[0] + (f" and {count(len(names) - 1, 'other row')}" if len(names) > 1 else "")
 
 

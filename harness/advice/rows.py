@@ -1,4 +1,8 @@
-"""The rows of the table, mildest failure first. Their names are stable: CI jobs refer to them."""
+"""The kinds of failure that `advise` simulates, mildest first.
+
+Its answer is a table with one *row* for each kind, which says whether data is lost. The names are stable, because CI
+jobs refer to them, as in `--must-survive power`.
+"""
 
 from dataclasses import dataclass
 
@@ -22,7 +26,7 @@ class Row:
 
 
 RANDOM, EXPIRY = "random", "expired-offsets"
-#: How long the group of that row has no members: a long weekend.
+#: How long the group of the row EXPIRY has no members: a long weekend.
 PAUSE_MINUTES = 3 * 1440
 ROWS = {
     row.name: row

@@ -54,7 +54,7 @@ def reduced(spec: RunSpec, layout: Layout, clients: int, offsets_partitions: int
 
 def simulate(task: Task) -> FailureOutcome:
     """Run the scenario. A crash of the model gives an outcome with a gap in its evidence."""
-    spec = reduced(task.spec, task.layout, ADMIN + 1, 1)
+    spec = reduced(task.spec, task.layout, clients=ADMIN + 1, offsets_partitions=1)
     spec = replace(
         spec,
         mode="zk" if spec.mode == "migration" else spec.mode,
@@ -67,7 +67,7 @@ def simulate(task: Task) -> FailureOutcome:
         for seed in range(spec.seed, spec.seed + _SEEDS):
             try:
                 return _worst_outcome(replace(spec, seed=seed), task.layout, task.scenario)
-            except NotWorstError:
+            except NotWorstError:  # the power loss has spared the last data
                 continue
             except NoEvidenceError as error:
                 return unknown(str(error))
@@ -77,7 +77,11 @@ def simulate(task: Task) -> FailureOutcome:
 
 
 def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> FailureOutcome:
-    """If the order of the repairs may have saved data, further runs try the orders that are worse."""
+    """Run the scenario. If the order of the repairs may have saved data, run it again with a worse order.
+
+    - A broker that had lost data was `overtaken`: another one returned before it and was elected. Now it returns first.
+    - A majority of the quorum has lost its disks. Now these empty members return together, before all other nodes.
+    """
     if scenario.is_pause:
         return _outcome_of_pause(spec, layout, scenario.active)
     run = _started(spec, layout, scenario.active)
@@ -90,14 +94,21 @@ def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> Failure
 
 
 def _outcome_of_pause(spec: RunSpec, layout: Layout, active: int) -> FailureOutcome:
-    """Days take too long to simulate, so the retention and the pause are shortened by the same factor."""
+    """Stop the consumer group for PAUSE_MINUTES, to see whether its offsets expire. No node fails.
+
+    Days take too long to simulate, so the retention and the pause are shortened by the same factor. The pause lasts at
+    most twice the retention.
+    """
     share = min(PAUSE_MINUTES / int(spec.properties.get(RETENTION, DEFAULT_RETENTION_MINUTES)), 2)
     spec = replace(spec, properties={**spec.properties, RETENTION: "5", "offsets.retention.check.interval.ms": "1000"})
     return _started(spec, layout, active).outcome_of_pause(int(share * config_of(spec).kafka.offsets_retention_us))
 
 
 def _started(spec: RunSpec, layout: Layout, active: int) -> "ScriptedRun":
-    """A run that is ready for its first fault. All scenarios of a cluster share this beginning, so it is copied."""
+    """A run that is ready for its first fault. All scenarios of a cluster share this beginning, so it is copied.
+
+    active: the position in the layout of the node that is the active controller.
+    """
     # Written just now by this process, and never stored.
     run: ScriptedRun = pickle.loads(_pickled_start(_Start(json.dumps(spec.to_data()), layout, active, spec)))
     return run

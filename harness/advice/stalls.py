@@ -1,7 +1,13 @@
 """Measures how long consumers stall behind an open transaction and during a rebalance, with the user's settings.
 
-One run without faults measures all of it, with times that are not shortened. Consumers work on a backlog, so a
-partition has stalled for as long as no poll returns a record of it.
+`advise` prints these times. Two simulations measure them, in which no server fails and no timeout is shortened:
+
+- Transactions: a producer crashes in a transaction, and stays down (TIMEOUT) or restarts (RESTART). The stall lasts
+  until the offset that read_committed consumers can see has passed its record.
+- Groups: a member joins, leaves, crashes, or stops polling during a rebalance (STUCK). The consumers read a long
+  backlog, one record in each poll. So a partition has stalled for as long as no poll returns a record of it.
+
+A `Driver` advances the simulation, hands operations to its clients, and collects their answers.
 """
 
 from dataclasses import dataclass, field, replace
@@ -22,6 +28,7 @@ LIMIT_US = 20 * 60_000_000
 #: The cases, in the order of the output.
 TIMEOUT, RESTART, JOIN, LEAVE, CRASH, STUCK = "timeout", "restart", "join", "leave", "crash", "stuck"
 _TOPIC, _PARTITIONS, _BACKLOG = "orders", 4, 2000
+#: The clients: a consumer that always polls, one that gets stuck at the end, one that comes and goes, and the producer.
 _STEADY, _OTHER, _NEW, _PRODUCER = range(4)
 #: The shortest time between two polls. It grows to a hundredth of the stall so far.
 _STEP_US = 100_000
@@ -29,7 +36,7 @@ _STEP_US = 100_000
 
 @dataclass(slots=True)
 class Stalls:
-    """How long transactions stand still after each failure.
+    """How long consumers stall in each case.
 
     times_us: case -> its stall, at most `LIMIT_US`.
     problems: "transactions" or "groups" -> why it is not measured.
@@ -54,11 +61,11 @@ def measure_stalls(spec: RunSpec, is_shortened: bool) -> Stalls:
     """
     profile = {SHORTENED: AS_CONFIGURED, "campaign": "kafka-defaults"}[spec.profile] if is_shortened else spec.profile
     kafka = config_of(spec).kafka
-    replicas = max(
+    needed_brokers = max(
         kafka.default_replication_factor,
         kafka.offsets_topic_replication_factor,
         kafka.transaction_state_log_replication_factor,
-        spec.shape.controllers * spec.shape.combined,
+        spec.shape.controllers if spec.shape.combined else 0,
     )
     spec = replace(
         spec,
@@ -67,11 +74,11 @@ def measure_stalls(spec: RunSpec, is_shortened: bool) -> Stalls:
         steady=True,
         assignments={},
         shape=Shape(
-            spec.shape.controllers,
-            min(spec.shape.brokers, replicas),
-            _PRODUCER + 1,
-            spec.shape.combined,
-            spec.shape.zookeepers,
+            controllers=spec.shape.controllers,
+            brokers=min(spec.shape.brokers, needed_brokers),
+            clients=_PRODUCER + 1,
+            combined=spec.shape.combined,
+            zookeepers=spec.shape.zookeepers,
         ),
         properties={
             **spec.properties,
@@ -135,7 +142,7 @@ class _Run:
         crash = {"f": "txn", "key": "app", "steps": [["send", _TOPIC, 0], ["flush"]], "end": "crash"}
         self._call(_PRODUCER, init)
         for case in (TIMEOUT, RESTART):
-            offset = self._call(_PRODUCER, crash, may_fail=True)["sends"][0][2]
+            _partition, _record, offset = self._call(_PRODUCER, crash, may_fail=True)["sends"][0]
             if offset is None:
                 raise _NotMeasuredError("a transaction could not write in the simulation")
             began_us = self._driver.now_us
@@ -211,8 +218,10 @@ class _Run:
             for partition, (read_us, _) in self._read.items():
                 stalls_us[partition] = max(stalls_us[partition], driver.now_us - read_us)
             readers = {member for read_us, member in self._read.values() if read_us == driver.now_us}
-            if readers == set(self._members) and min(self._read.values())[0] == driver.now_us:
+            are_all_read = all(read_us == driver.now_us for read_us, _ in self._read.values())
+            if readers == set(self._members) and are_all_read:
                 return stalls_us
+        # The group never settled. A partition that was not read in the second half of the time counts as stalled.
         return {
             partition: LIMIT_US if driver.now_us - self._read[partition][0] >= LIMIT_US // 2 else stall_us
             for partition, stall_us in stalls_us.items()

@@ -6,6 +6,10 @@ exhausted time limit, is a reason for `unknown`; so the verdict is `valid` only 
 in doubt.
 
 A model is either an object (for linearizability) or a workload with known anomalies.
+
+A *negative answer* is a read of nil, or an error such as "not found". A store that loses data gives these, but some
+clients also record them when they got no answer. So a history that fails with them is checked again without them, and
+the report says if that passes.
 """
 
 import gc
@@ -169,6 +173,14 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
             f"the checker raised {type(error).__name__}: {str(error)[:200]} (FENCEPOST_TRACEBACK=1 shows where; "
             "please report it)"
         )
+    return _report(request, reading, outcome, ended)
+
+
+def _report(request: CheckRequest, reading: ReadContext, outcome: _PartialReport, ended: str) -> dict[str, Any]:
+    """Combine the evidence of reading and checking into the verdict. `words` is the main text, and `notes` follow it.
+
+    ended: why the check ended early; empty if it finished.
+    """
     if ended and outcome.violated:
         outcome.data["words"] = "a violation was found, but the check ended before it could be explained"
     if ended:
@@ -275,6 +287,8 @@ def _check_options(request: CheckRequest) -> dict[str, Any]:
         raise InputError("--engine compiled: it was not built here; install with a C compiler, or remove --engine")
     if request.model not in MODELS:
         model = anomaly_models()[request.model]
+        # A staleness such as 0.5 is read here. `_anomalies` makes it a whole number when the scale of the times is
+        # known.
         bounds = [
             found
             for text in request.options

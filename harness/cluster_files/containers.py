@@ -74,7 +74,9 @@ class Service:
     command: with its entry point.
     site: where its replicas run, without their roles.
     keeps_host_name: a container that replaces it has the same host name.
-    slot: where it takes a new variable. Only Compose has the rest.
+    slot: the place in its file where `advise --patch` can add a variable.
+
+    Only Compose has these:
     mounts: path in the container -> path on the host.
     missing_files: (where it is named, its path) of each env_file that is not there.
     """
@@ -191,14 +193,13 @@ def node_properties(
     names = values_of(properties).keys()
     if maker == DEBEZIUM and "process.roles" in names and not names & _OF_THE_QUORUM:
         properties.append(_own_quorum(properties, service))
-    return (
-        properties
-        if names & {"process.roles", "zookeeper.connect"}
-        else (_without_identity(service, properties, has_zookeeper, notes))
-    )
+    if names & {"process.roles", "zookeeper.connect"}:
+        return properties
+    return _without_identity(service, properties, has_zookeeper, notes)
 
 
 def _ignores_variables(service: Service, has_other_settings: bool) -> bool:
+    """Whether the command starts Kafka itself, and the settings do not come from KAFKA_ variables."""
     is_bypassed = service.image.maker in (APACHE, CONFLUENT) and not _APPLIES_VARIABLES.search(service.command)
     has_variables = bool(kafka_properties(service.variables, maker_of(service)))
     return "kafka-server-start" in service.command and (has_other_settings or not has_variables or is_bypassed)
@@ -253,21 +254,29 @@ def _note_image(service: Service, notes: list[str]) -> None:
 
 
 def _with_values(properties: list[Property]) -> Iterator[Property]:
-    """Drop properties that are empty or need an unset variable. Raises PropertyError if such a property matters."""
+    """Drop properties that are empty or need an unset variable. Raises PropertyError if such a property matters.
+
+    The value of an unset variable is its name between two NUL characters, which `UNSET` matches. A folder or a list of
+    addresses is still of use with such a part, so it is kept with a placeholder.
+    """
     for item in {item.name: item for item in properties}.values():
         unset = UNSET.search(item.value)
         if unset is None:
-            yield from [item] if item.value else []
-        elif item.name in server_fields().keys() - {"super.users"} | {"process.roles", "node.id", RACK} or (
-            item.name in IDENTITY - {"broker.id"} and UNSET.fullmatch(item.value)
-        ):
+            if item.value:
+                yield item
+            continue
+        is_modelled = item.name in server_fields() and item.name != "super.users"
+        is_identity = item.name in IDENTITY and item.name != "broker.id"
+        needs_exact_value = is_modelled or item.name in ("process.roles", "node.id", RACK)
+        if needs_exact_value or (is_identity and UNSET.fullmatch(item.value)):
             raise PropertyError(
                 f"{item.origin}: {item.name} needs the variable {unset[1]}, which has no value; set it "
                 "in .env beside the Compose file, or in a file for --env-file"
             )
-        elif item.name in DIRECTORY_SETTINGS:
+        if item.name in DIRECTORY_SETTINGS:
             yield replace(item, value=with_computed_parts(item.value))
-        elif item.name in IDENTITY - {"broker.id"}:
+        elif is_identity:
+            # An unset port becomes 1, and an unset host gets the name of its variable.
             yield Property(item.name, re.sub(r":\0\w+\0", ":1", item.value).replace("\0", ""), item.origin)
 
 

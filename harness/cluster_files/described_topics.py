@@ -93,6 +93,7 @@ def reassignment_facts(text: str, source: str) -> list[Fact]:
 
 
 def _fields(line: str) -> dict[str, str]:
+    """Split "Topic: orders  Isr: 1,2" into {"topic": "orders", "isr": "1,2"}."""
     parts = _LABEL.split(line)
     return {label.lower(): value.strip() for label, value in zip(parts[1::2], parts[2::2], strict=True)}
 
@@ -107,8 +108,9 @@ def _joined_lines(text: str) -> list[tuple[int, str]]:
             lines.append((number, line))
             is_open = True
         elif is_open and (_LABEL.match(line) or re.fullmatch(r"[\w.,=*:-]+(\s+\w+:.*)?", line)):
-            is_in_a_word = "=" in lines[-1][1].rsplit(maxsplit=1)[-1] and not _LABEL.match(line)
-            lines[-1] = lines[-1][0], f"{lines[-1][1]}{'' if is_in_a_word else ' '}{line}"
+            first_number, so_far = lines[-1]
+            is_in_a_word = "=" in so_far.rsplit(maxsplit=1)[-1] and not _LABEL.match(line)  # as in a long `Configs`
+            lines[-1] = first_number, so_far + ("" if is_in_a_word else " ") + line
         else:
             is_open = False
     return lines
@@ -124,6 +126,10 @@ def _numbers(fields: dict[str, str], label: str, origin: str, low: int = 0, high
     return tuple(map(int, words))
 
 
+def _number(fields: dict[str, str], label: str, origin: str) -> int:
+    return _numbers(fields, label, origin, low=1, high=1)[0]
+
+
 def _partition(fields: dict[str, str], origin: str) -> Partition:
     adding, removing = (
         _numbers(fields, label, origin) if label.lower() in fields else ()
@@ -131,10 +137,10 @@ def _partition(fields: dict[str, str], origin: str) -> Partition:
     )
     isr, is_offline = _numbers(fields, "Isr", origin), fields.get("leader", "").lower() in ("none", "-1")
     return Partition(
-        _numbers(fields, "Partition", origin, 1, 1)[0],
-        _numbers(fields, "Replicas", origin, 1),
+        _number(fields, "Partition", origin),
+        _numbers(fields, "Replicas", origin, low=1),
         isr,
-        None if is_offline else _numbers(fields, "Leader", origin, 1, 1)[0],
+        None if is_offline else _number(fields, "Leader", origin),
     ).reassigning(adding, removing)
 
 
@@ -144,8 +150,8 @@ def _topic(name: str, seen: _Seen) -> Topic:
     observers = ((OBSERVERS, "true"),) if seen.has_observers else ()
     if not seen.fields:
         return Topic(name, None, usual_replicas(placement), observers, placement, seen.origin)
-    partitions = _numbers(seen.fields, "PartitionCount", seen.origin, 1, 1)[0]
-    stated = _numbers(seen.fields, "ReplicationFactor", seen.origin, 1, 1)[0]
+    partitions = _number(seen.fields, "PartitionCount", seen.origin)
+    stated = _number(seen.fields, "ReplicationFactor", seen.origin)
     replicas = usual_replicas(placement) if len(placement) == partitions else stated
     if not replicas:
         raise PropertyError(f"{seen.origin}: ReplicationFactor must be at least 1")

@@ -48,6 +48,8 @@ class Module:
         self.given = Block((), str(files[0][0]), {}, _blocks(parsed, overrides))
         self.blocks = Block((), "", {}, _blocks(every, overrides))
         local_blocks = [block for block in (*self.blocks.blocks, *overrides) if block.labels == ("locals",)]
+        # The names with which a reference can begin, such as `var` in `var.brokers`. An `Incomplete` is a map that may
+        # have more members than the files show. A function in it is called only when its value is needed.
         roots: dict[str, Any] = {
             "var": self._variables({name: value for file in every.values() for name, value in file.values.items()}),
             "local": Incomplete({name: one for block in local_blocks for name, one in block.attributes.items()}),
@@ -55,7 +57,8 @@ class Module:
             "module": Incomplete({block.labels[-1]: _outputs(block) for block in self.blocks.inner("module")}),
         }
         for block in self.blocks.inner("resource"):
-            roots.setdefault(block.labels[1], Incomplete())[block.labels[-1]] = partial(self._resource, block)
+            resource_type, resource_name = block.labels[1], block.labels[-1]
+            roots.setdefault(resource_type, Incomplete())[resource_name] = partial(self._resource, block)
         self.evaluator = Evaluator(roots, folder)
 
     def _variables(self, given: Mapping[str, Any]) -> Incomplete:
@@ -168,6 +171,7 @@ def not_known(where: Expression | Block, name: str, error: Exception) -> Propert
 
 
 def _with_names(block: Block, names: Mapping[str, Any]) -> Block:
+    """Return the block with `count` or `each` defined in all its expressions."""
     return Block(
         block.labels,
         block.origin,

@@ -65,7 +65,8 @@ class Migration:
     def __init__(self, setup: BenchmarkCluster) -> None:
         self.begun_us: dict[str, int] = {}
         self.leaderless_us = self.frozen_us = 0
-        self._claimed_us: int | None = None
+        #: Since when metadata cannot be changed: the quorum has claimed /controller, or the controller was killed.
+        self._frozen_since_us: int | None = None
         self._leaders: dict[str, int | None] = {}
         self._leaderless_since_us: dict[str, int] = {}
         recorder = ListeningRecorder()
@@ -126,7 +127,7 @@ class Migration:
 
     def run_to_claim(self) -> None:
         """Run until the quorum has claimed /controller during the take-over."""
-        while self._claimed_us is None and "restart" not in self.begun_us:
+        while self._frozen_since_us is None and "restart" not in self.begun_us:
             self.run(_POLL_US)
 
     def kill(self, node: int, controls: bool) -> None:
@@ -136,8 +137,8 @@ class Migration:
         """
         self.cluster.hold_migration(None, True)
         self.leaderless_us = self.frozen_us = 0
-        if controls and self._claimed_us is None:
-            self._claimed_us = self.cluster.now_us
+        if controls and self._frozen_since_us is None:
+            self._frozen_since_us = self.cluster.now_us
         self.cluster.kill(node)
 
     def led_by(self, broker_id: int) -> int:
@@ -158,12 +159,12 @@ class Migration:
 
     def frozen(self) -> int:
         """Return `frozen_us`, including a freeze that has not ended."""
-        return max(self.frozen_us, 0 if self._claimed_us is None else self.cluster.now_us - self._claimed_us)
+        return max(self.frozen_us, 0 if self._frozen_since_us is None else self.cluster.now_us - self._frozen_since_us)
 
     @property
     def has_outage(self) -> bool:
         """Whether a partition has no leader, or metadata cannot be changed."""
-        return bool(self._leaderless_since_us) or self._claimed_us is not None
+        return bool(self._leaderless_since_us) or self._frozen_since_us is not None
 
     # --- listeners ----------------------------------------------------------------------------------------------------
 
@@ -183,17 +184,18 @@ class Migration:
     def _on_controller(self, event: ev.ControllerEvent) -> None:
         """A new controller ends a freeze: a ZooKeeper-mode one before the take-over, a KRaft one after it."""
         is_kraft = event.node in self.cluster.controllers
-        if ("restart" in self.begun_us) if is_kraft else ("take-over" not in self.begun_us):
+        is_in_charge = "restart" in self.begun_us if is_kraft else "take-over" not in self.begun_us
+        if is_in_charge:
             self._thaw(event.time_us)
 
     def _thaw(self, time_us: int) -> None:
-        if self._claimed_us is not None:
-            self.frozen_us = max(self.frozen_us, time_us - self._claimed_us)
-            self._claimed_us = None
+        if self._frozen_since_us is not None:
+            self.frozen_us = max(self.frozen_us, time_us - self._frozen_since_us)
+            self._frozen_since_us = None
 
     def _on_claimed(self, event: ev.MigrationClaimed) -> None:
-        if self._claimed_us is None:
-            self._claimed_us = event.time_us
+        if self._frozen_since_us is None:
+            self._frozen_since_us = event.time_us
 
     def _on_leader(self, event: ev.LeaderStart) -> None:
         self._leaders[event.key] = event.node

@@ -1,5 +1,10 @@
 """Compares a real run with the range of what the model did under the same faults.
 
+`fencepost conform` simulates the real run with several seeds, and reduces each run to its `Facts`: how often each
+operation got each answer, and what came `After` each fault. A *role* is that of the controller or of a leader. Its
+*succession* is the sequence of its holders, such as (faulted, A, faulted): the leader is killed, another broker leads,
+and the first one returns. Real servers are only polled, so each role has a set of possible successions.
+
 These count as differences:
 
 - an error that no seed gives for that operation, or one that every seed gives `OFTEN` times and the real run never;
@@ -106,6 +111,11 @@ def _compare_answers(
 def _compare_after(
     comparison: Comparison, real: RealRun, fault: Event, after: After, simulated: Sequence[After]
 ) -> None:
+    """Compare the successions and the recovery times after one fault.
+
+    Roles that a faulted node held are compared apart from the others. Each real role needs one possible succession that
+    some seed has too.
+    """
     name = f"{fault.f}{'' if fault.node is None else f' of {fault.node}'} at {seconds(fault.time_us)}"
     for (role, is_faulted), successions in after.successions.items():
         there = [one.successions[role, is_faulted] for one in simulated if (role, is_faulted) in one.successions]
@@ -126,6 +136,7 @@ def _compare_after(
         times_us = [one.recoveries_us[what] for one in simulated if what in one.recoveries_us]
         if len(times_us) < MIN_SEEDS:
             continue  # the comparison of roles already covers this
+        # A fault that restarts a server again and again also depends on how long Java takes to start.
         allowed_us = comparison.tolerance_us + (_slowest_start_us(real) if fault.f in REPEATED else 0)
         if min(times_us) - allowed_us <= recovery_us <= max(times_us) + allowed_us:
             comparison.agreed[RECOVERIES] += 1

@@ -1,9 +1,17 @@
 """A campaign: many seeds of one spec, run in parallel.
 
-A run is a pure function of its spec, and its branches know only much lower seeds. Results are counted in order. So they
-depend neither on the number of workers nor on the order in which they finish. With `until_failure` the campaign ends at
-the lowest failing seed. With known bugs switched on, it ends at the lowest seed that breaks one of the rules that must
-catch them; other failures are reported too.
+A *spec* describes a run, and a run is a pure function of it. Workers finish in any order, but their results are counted
+in the order of the seeds. So the campaign's result does not depend on the number of workers. Each result also goes into
+the *journal*, a file from which an interrupted campaign resumes.
+
+A seed may try *branches*: copies of its run that go on with further faults, in search of rare protocol states. `Rarity`
+knows which states are common. It uses only much lower seeds for that, and a seed waits until those are counted.
+
+With `until_failure` the campaign ends at the lowest failing seed. With known bugs switched on, it ends at the lowest
+seed that breaks one of the rules that must catch them; other failures are reported too.
+
+A *subject*, such as the user's application, performs the runs in place of the model's own clients. The first
+`leading_seeds` count neither for the time limit nor for `most_failures`.
 """
 
 import os
@@ -127,7 +135,8 @@ class _Search:
         for result in pool.run(self._items(begun), deadline):
             if result.error is not None:
                 raise result.error
-            begun.remove(result.item[1])
+            _, seed, _ = result.item
+            begun.remove(seed)
             self._take(_seed_outcome(result))
             campaign.deaths, campaign.workers = pool.deaths, pool.workers if pool.is_remote else None
             progress(campaign)
@@ -140,6 +149,10 @@ class _Search:
             campaign.stopped = TIME_IS_UP
 
     def _items(self, begun: set[int]) -> Iterator[Item | NotYet]:
+        """Yield the task of each seed, or `NotYet` while it must wait for the result of a lower one.
+
+        begun: the seeds that are running. Each seed that is yielded is added.
+        """
         config, last_start = self._config, None
         for seed in range(self._next_seed, config.first + config.seeds):
             if last_start is None and config.time_limit_s is not None and seed >= config.first + config.leading_seeds:
@@ -154,6 +167,7 @@ class _Search:
             yield config, seed, self._rarity.common(seed)
 
     def _take(self, outcome: SeedOutcome) -> None:
+        """Store the runs of a result that has arrived. Then count all results that wait for no lower seed."""
         campaign, config = self.campaign, self._config
         if self._failure is not None and outcome.seed > self._failure:
             return  # it will not be counted, and a large cluster sends hundreds of them
@@ -166,12 +180,19 @@ class _Search:
             again = config.subject.run_seed(replace(config, is_remote=False), outcome.seed)
             outcome.run_directory, outcome.unstored = again.run_directory, again.unstored
         self.early[outcome.seed] = outcome
-        most_failures = None if outcome.seed < config.first + config.leading_seeds else config.most_failures
-        if (most := 1 if config.until_failure else most_failures) and campaign.is_found(outcome):
+        most = self._most_failures(outcome.seed)
+        if most and campaign.is_found(outcome):
             self._failing = sorted([*self._failing, outcome.seed])[:most]
             self._failure = self._failing[-1] if len(self._failing) == most else None
         while self._next_seed in self.early and not self._is_over:
             self._count(self.early.pop(self._next_seed))
+
+    def _most_failures(self, seed: int) -> int | None:
+        """Return how many failing seeds end the campaign; None if there is no limit, or this seed does not count."""
+        config = self._config
+        if config.until_failure:
+            return 1
+        return None if seed < config.first + config.leading_seeds else config.most_failures
 
     def _count(self, outcome: SeedOutcome) -> None:
         campaign = self.campaign
@@ -185,7 +206,7 @@ class _Search:
             self._is_over = True
 
     def finish(self) -> None:
-        """Count the results beyond a gap, so that no failure is lost, and store the summary."""
+        """Count the results beyond a missing seed, so that no failure is lost, and store the summary."""
         campaign, journal = self.campaign, self.campaign.journal
         if not self._is_over:
             for seed in sorted(self.early):

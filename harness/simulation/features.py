@@ -1,4 +1,8 @@
-"""The opt-in features that some seeds of the default campaign use, so that a campaign leaves none untested."""
+"""The opt-in features that some seeds of the default campaign use, so that a campaign leaves none untested.
+
+The seed's *place* decides, which is its remainder when divided by 25. Example: the KRaft seeds 12, 37 and 62 add and
+remove voters. A seed has at most one feature.
+"""
 
 from enum import Enum, auto
 
@@ -16,7 +20,7 @@ class Feature(Enum):
 
 
 _ROUND_SEEDS = 25
-#: By mode, the feature of each place in a round of seeds. These places have general episodes, which suit any cluster.
+#: By mode, the feature of each place. The seeds at these places get general faults, which suit any cluster.
 _FEATURES: dict[str, dict[int, Feature]] = {
     "kraft": {
         **dict.fromkeys((12, 15, 19, 22), Feature.VOTER_CHANGES),

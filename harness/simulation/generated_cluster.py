@@ -4,6 +4,13 @@ Some failures need one timeout to exceed another, a partition with two replicas,
 each seed keeps most settings and chooses others from `setting_ranges`. This happens only if the user does not describe
 the cluster, and never to a setting that an enabled bug needs. The chosen values are stored in the spec, with the source
 `GENERATED`, so a replay has them.
+
+The *spec* describes one run, and `draws_cluster` says that its seed may choose the cluster. `needed` has the settings
+that its bugs or its release prescribe. Some seeds also have one opt-in *feature*, such as a short retention.
+
+A `Stream` is a named sequence of random numbers from the seed. Groups of settings have their own, so that one choice
+does not change another. `random_settings(rng, ranges, n, fixed)` gives a value to one in n of the settings in `ranges`,
+except for those in `fixed`.
 """
 
 from collections.abc import Mapping
@@ -66,6 +73,7 @@ _CHOICES_BY_MODE: dict[str, dict[str, tuple[tuple[str, ...], int]]] = {
 #: A seed changes one in this many of the timeouts and sizes.
 _ONE_IN = (2, 4, 8)
 _COMPACTS_ONE_IN, _VARIES_PRODUCERS_ONE_IN = 2, 4
+#: (number of brokers, weight)
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 #: The ranges of brokers and replicas, for the terminal output.
 BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
@@ -74,6 +82,7 @@ BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
 _OFFSETS_IN_ZOOKEEPER = {"offsets.storage": "zookeeper", "fencepost.offsets.zookeeper.fencing": "true"}
 
 _PROTOCOL, _STRATEGY, _AUTO_COMMIT = "group.protocol", "partition.assignment.strategy", "enable.auto.commit"
+#: The chance that a seed chooses the consumer protocol, and otherwise one of the classic assignors with these weights.
 _CONSUMER_PERCENT, _CLASSIC_PERCENT = 40, 45
 _ASSIGNORS = (("CooperativeSticky", 5), ("Range", 2), ("Sticky", 1), ("RoundRobin", 1))
 #: In the times of the campaign profile.
@@ -122,9 +131,8 @@ def with_generated_cluster(spec: RunSpec) -> RunSpec:
 def _has_own_consumers(spec: RunSpec) -> bool:
     """Return whether the user, a bug or the workload decides which consumers the run has."""
     old = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
-    return bool(old or consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)) or uses_transactions(
-        spec
-    )
+    given = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
+    return bool(old or given) or uses_transactions(spec)
 
 
 def _with_opt_in_faults(spec: RunSpec, needed: dict[str, str]) -> RunSpec:
@@ -148,6 +156,36 @@ def _with_opt_in_faults(spec: RunSpec, needed: dict[str, str]) -> RunSpec:
 def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpec:
     """Return the spec with random settings, except for those that its bugs or its release decide."""
     one_in = rng.choice(_ONE_IN)
+    servers = _server_settings(spec, rng, one_in, needed)
+    minor, producers = Stream(spec.seed, "minor settings"), {}
+    if minor.chance(1, _VARIES_PRODUCERS_ONE_IN):
+        servers |= random_settings(minor, MINOR_RANGES[spec.mode], 2, needed)
+        producers = {} if spec.producer_properties else random_settings(minor, PRODUCER_RANGES, 2)
+    if uses_transactions(spec):
+        servers |= _transaction_settings(spec, needed)
+    consumers = random_settings(rng, CONSUMER_RANGES, one_in)
+    ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
+    if not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config):
+        fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
+        has_both = spec.mode == "kraft" and needed.get(GROUP_PROTOCOLS) != CLASSIC
+        consumers, coordinators = _with_group_settings(spec.seed, has_both, consumers, fixed)
+        servers |= {name: value for name, value in coordinators.items() if name not in needed}
+    configures_groups = any(name in consumers or name in spec.consumer_properties for name in (_PROTOCOL, _STRATEGY))
+    tests_coordinators = uses_transactions(spec) or configures_groups
+    if tests_coordinators and _BALANCES not in needed and Stream(spec.seed, "balance").chance(1, 2):
+        servers[_BALANCES] = "false"  # a coordinator that moves back loads again, which repairs what was stuck
+    return replace(
+        spec,
+        properties=servers | spec.properties,
+        consumer_properties=consumers | spec.consumer_properties,
+        producer_properties=producers | spec.producer_properties,
+        zookeeper_properties=ensemble,
+        sources=dict.fromkeys((*servers, *consumers, *producers, *ensemble), GENERATED),
+    )
+
+
+def _server_settings(spec: RunSpec, rng: Stream, one_in: int, needed: dict[str, str]) -> dict[str, str]:
+    """Return random timeouts, sizes and options for the servers; in some seeds, for compaction and retention too."""
     servers = random_settings(rng, SERVER_RANGES[spec.mode], one_in, needed)
     waits = rng.choice(_WAITS)
     if rng.chance(1, 3) and not needed.keys() & waits.keys():
@@ -170,32 +208,7 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         retention, (by_time, by_size) = Stream(spec.seed, "retention"), RETENTION_RANGES
         limits = retention.choice((by_time, by_size, {**by_time, **by_size}))
         servers |= random_settings(retention, {**SEGMENT_RANGES, **limits}, 1, needed)
-    minor, producers = Stream(spec.seed, "minor settings"), {}
-    if minor.chance(1, _VARIES_PRODUCERS_ONE_IN):
-        servers |= random_settings(minor, MINOR_RANGES[spec.mode], 2, needed)
-        producers = {} if spec.producer_properties else random_settings(minor, PRODUCER_RANGES, 2)
-    if uses_transactions(spec):
-        servers |= _transaction_settings(spec, needed)
-    consumers = random_settings(rng, CONSUMER_RANGES, one_in)
-    ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
-    if not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config):
-        fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
-        has_both = spec.mode == "kraft" and needed.get(GROUP_PROTOCOLS) != CLASSIC
-        consumers, coordinators = _with_group_settings(spec.seed, has_both, consumers, fixed)
-        servers |= {name: value for name, value in coordinators.items() if name not in needed}
-    has_more_state = uses_transactions(spec) or not (consumers | spec.consumer_properties).keys().isdisjoint(
-        (_PROTOCOL, _STRATEGY)
-    )
-    if has_more_state and _BALANCES not in needed and Stream(spec.seed, "balance").chance(1, 2):
-        servers[_BALANCES] = "false"  # a coordinator that moves back loads again, which repairs what was stuck
-    return replace(
-        spec,
-        properties=servers | spec.properties,
-        consumer_properties=consumers | spec.consumer_properties,
-        producer_properties=producers | spec.producer_properties,
-        zookeeper_properties=ensemble,
-        sources=dict.fromkeys((*servers, *consumers, *producers, *ensemble), GENERATED),
-    )
+    return servers
 
 
 def _transaction_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
@@ -209,7 +222,8 @@ def _transaction_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, st
         settings |= random_settings(rng, ID_EXPIRY_RANGES, 1, needed)
     if rng.chance(1, 5) and not spec.producer_properties:
         settings |= random_settings(rng, PRODUCER_EXPIRY_RANGES, 1, fixed)
-    # ZooKeeper mode has no other version. If the seed has chosen the transactions, it has also chosen their risk.
+    # ZooKeeper mode has only version 1. There it counts as generated if only the seed has asked for transactions, and
+    # the clients then avoid its known risk.
     is_chosen = rng.chance(1, 4) if spec.mode == "kraft" else not uses_transactions(replace(spec, draws_cluster=False))
     if is_chosen and TRANSACTION_VERSION not in fixed:
         settings[TRANSACTION_VERSION] = "1"
@@ -243,6 +257,6 @@ def _with_group_settings(
         chosen = {_STRATEGY: f"org.apache.kafka.clients.consumer.{rng.weighted(_ASSIGNORS)}Assignor"}
     if chosen:
         chosen |= random_settings(rng, _MEMBER_RANGES, 2) | ({_AUTO_COMMIT: "true"} if rng.chance(1, 2) else {})
-    if not fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES[:2]):  # these two must fit together
+    if "heartbeat.interval.ms" in fixed or "session.timeout.ms" in fixed:  # these two must fit together
         consumers = {name: value for name, value in consumers.items() if name not in CLASSIC_GROUP_PROPERTIES}
     return {name: value for name, value in {**consumers, **chosen}.items() if name not in fixed}, servers

@@ -1,4 +1,7 @@
-"""Add the lives of group members to a workload whose consumers have a protocol, an assignor or automatic commits.
+"""Add operations to a generated workload that make its consumer groups rebalance.
+
+This applies if the consumers configure a protocol, an assignor or automatic commits. An *episode* is a few operations
+of one of the kinds below. `plain` is the workload without them.
 
 Each seed uses a random subset of the episodes. A consumer keeps the topics and settings that an episode gave it until
 the workload replaces it; the new one has those of the run. The episodes replace plain operations. A third are
@@ -64,7 +67,7 @@ def with_member_lives(
 
 
 class _MemberLives:
-    """Each episode takes its time and its client."""
+    """Generates episodes. The method for each kind takes a start time and a client, and returns the operations."""
 
     def __init__(self, rng: Stream, clients: int, config: EffectiveConfig, times: Phases, mixes: bool) -> None:
         self._rng = rng
@@ -81,11 +84,11 @@ class _MemberLives:
                 self._others = classic
         elif mixes and assignor_names(config.client.partition_assignment_strategy) == (COOPERATIVE_STICKY,):
             self._others = classic
-        #: The groups whose last roll was to the other settings.
-        self._rolled: dict[str, None] = {}
+        #: For each group, whether its last roll was to the other settings.
+        self._rolled: dict[str, bool] = {}
 
     def episodes(self) -> list[Callable[[int, int], Operations]]:
-        rolls = [self.roll, self.roll] if self._others else []
+        rolls = [self.roll, self.roll] if self._others else []  # listed twice, to be chosen more often
         return [self.subscription, self.absence, self.stall, self.replacement, self.visit, self.growth, *rolls]
 
     def gap_us(self) -> int:
@@ -141,9 +144,8 @@ class _MemberLives:
 
     def roll(self, at_us: int, client: int) -> Operations:
         group = membership(client)["group"]
-        is_back = self._rolled.pop(group, False) is None
-        if not is_back:
-            self._rolled[group] = None
+        is_back = self._rolled.get(group, False)
+        self._rolled[group] = not is_back
         restarts = []
         for member in self._rng.shuffled(self._members_of(client)):
             restarts.append(self._successor(at_us, member, {} if is_back else self._rng.choice(self._others), "leave"))

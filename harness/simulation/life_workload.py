@@ -1,4 +1,8 @@
-"""Add whole lives of objects to a generated workload.
+"""Add operations to a generated workload that create, change and delete topics, ACLs, groups and other objects.
+
+A *life* is the sequence of writes from one creation of an object to its deletion. The next life has the same name, so
+it shows state that the deletion has left behind. `plain` is the workload before these additions. The field `quiet`
+marks an operation after the faults have been healed: ordinary "load", or the test of a "service".
 
 Each seed uses a random subset of `WEIGHTS`. A life cycle is repeated through the fault phase, and its last life stops
 at a random step. Another client reads the object while a write is open, and the writer reads it afterwards. The final
@@ -32,11 +36,8 @@ WEIGHTS = {
 #: The mean length of a life, with the pause before the next.
 _LIFE_US = 5_000_000
 #: The parts that a migration copies between ZooKeeper and the quorum, with their chance and their length there.
-_METADATA, _MIGRATION_PERCENT, _MIGRATION_LIFE_US = (
-    ("topic", "settings", "acls", "quotas", "credentials"),
-    75,
-    3_000_000,
-)
+_METADATA = ("topic", "settings", "acls", "quotas", "credentials")
+_MIGRATION_PERCENT, _MIGRATION_LIFE_US = 75, 3_000_000
 #: A concurrent read starts at most one of these times after its write. A write takes a few milliseconds without faults.
 _READ_DELAYS_US = (500, 2_000, 10_000)
 #: One in this many plain operations gets a concurrent read.
@@ -51,6 +52,7 @@ _CLIENT_SETTINGS = (
     ("user:", QUOTAS[1]),
     ("client:reports", QUOTAS[1]),
 )
+#: How many changes or deletions of these settings a migration has.
 _CHANGES = 12
 
 
@@ -68,8 +70,9 @@ def with_life_cycles(
     uses_coordinator: False if the consumers keep their offsets in ZooKeeper; groups and offsets then have no lives.
     is_migration: most kinds of metadata have lives, and short ones, so that each of its states meets each step.
     """
-    weights = WEIGHTS | dict.fromkeys(_METADATA if is_migration else (), _MIGRATION_PERCENT)
-    lives_us = dict.fromkeys(_METADATA if is_migration else (), _MIGRATION_LIFE_US)
+    migrated = _METADATA if is_migration else ()
+    weights = WEIGHTS | dict.fromkeys(migrated, _MIGRATION_PERCENT)
+    lives_us = dict.fromkeys(migrated, _MIGRATION_LIFE_US)
     parts = [part for part, weight in weights.items() if rng.chance(weight, 100)]
     cycles = LifeCycles(rng, clients, replication_factor, uses_coordinator, _busy_partitions(plain)).by_kind()
     writes = [
@@ -79,6 +82,7 @@ def with_life_cycles(
         for write in _lives(cycles[part], lives_us.get(part, _LIFE_US), rng, clients, times)
     ]
     if "topic" in parts:
+        # NAME is the topic that has the lives, so the plain workload must leave it alone.
         plain = [operation for operation in plain if NAME not in (operation.get("key"), operation.get("topic"))]
     reads = []
     for write in writes:
@@ -86,7 +90,7 @@ def with_life_cycles(
         reads += [{**read, "at_us": write["at_us"], "client": write["client"]} for read in _reads_of(write, rng)[:1]]
     if "reads" in parts:
         for operation in plain:
-            if _is_load(operation, times) and rng.chance(1, _READ_ONE_IN):
+            if _is_in_fault_phase(operation, times) and rng.chance(1, _READ_ONE_IN):
                 reads += _reads_during(operation, rng, clients)
     plain = thinned(plain, len(writes) + len(reads) // 2, rng, times)
     operations = [*plain, *writes, *reads, *_late_recreation(plain), *_final_reads(writes, rng, times)]
@@ -99,6 +103,7 @@ def _lives(life: Callable[[], Operations], life_us: int, rng: Stream, clients: i
     steps = [step for _ in range(max(2, span_us // life_us)) for step in life()]
     last = life()
     steps += last[: rng.below(len(last) + 1)]
+    # The gaps are relative lengths. They are scaled so that, with one more at the end, they fill the fault phase.
     gaps = [0 if rng.chance(1, 4) else rng.between(1, 1000) for _ in steps]
     total, at_us, client = sum(gaps) + rng.between(1, 1000), times.faults_us, rng.below(clients)
     writes = []
@@ -108,7 +113,7 @@ def _lives(life: Callable[[], Operations], life_us: int, rng: Stream, clients: i
     return writes
 
 
-def _is_load(operation: dict[str, Any], times: Phases) -> bool:
+def _is_in_fault_phase(operation: dict[str, Any], times: Phases) -> bool:
     return bool(times.faults_us <= operation["at_us"] < times.heal_us)
 
 
@@ -128,7 +133,7 @@ def thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Opera
         place
         for place, operation in enumerate(plain)
         if operation["f"] in _THINNED
-        and _is_load(operation, times)
+        and _is_in_fault_phase(operation, times)
         and operation.keys().isdisjoint(("restart", "busy_us", "batches"))
     ]
     dropped = set(rng.sample(places, min(number, len(places) // 4)))
@@ -173,8 +178,9 @@ def _late_recreation(plain: Operations) -> Operations:
     tests = [operation for operation in plain if operation.get("key", "").endswith(LATE_TOPIC)]
     if not tests:
         return []
-    deletion = {name: tests[0][name] for name in ("client", "key", "retry", "quiet")}
-    return [{**step, "at_us": tests[-1]["at_us"]} for step in ({**deletion, "f": "delete-topic"}, tests[0])]
+    creation, last = tests[0], tests[-1]
+    deletion = {name: creation[name] for name in ("client", "key", "retry", "quiet")} | {"f": "delete-topic"}
+    return [{**step, "at_us": last["at_us"]} for step in (deletion, creation)]
 
 
 def _final_reads(writes: Operations, rng: Stream, times: Phases) -> Operations:

@@ -2,6 +2,9 @@
 
 `data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen, each with a rank, by which
 the screen drops rows if room is short. The `print_` functions print at once.
+
+In `data`, `away` is the downtime, `judged` the configuration, and `excused` the expected losses. A *claim* is something
+that the run was to show, and a *gap* is a reason why the verdict cannot be valid.
 """
 
 import shlex
@@ -211,9 +214,14 @@ def add_verdict(
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, hang=9)
     add_guarantees(screen, verdict, claims)
     for place, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
-        is_new = violation["rule"] not in rules(violations[:place])
-        add_message(screen, violation, Rank.ALWAYS if not place else Rank.OTHER_VIOLATION if is_new else Rank.DETAIL)
-        if screen.verbose or not place:
+        if place == 0:
+            rank = Rank.ALWAYS
+        elif violation["rule"] in rules(violations[:place]):
+            rank = Rank.DETAIL
+        else:
+            rank = Rank.OTHER_VIOLATION
+        add_message(screen, violation, rank)
+        if screen.verbose or place == 0:
             add_explanation(screen, violation)
     if len(violations) > 1 and not screen.verbose:
         screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], Rank.USEFUL)

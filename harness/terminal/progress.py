@@ -144,7 +144,7 @@ def line(phase: Phase, done: Done, elapsed_s: float) -> str:
     elif number:
         words.append(f"{number:,.0f} {phase.unit}")
     if number:
-        words.append(f"{rate:,.0f}/s" if rate >= 10 else f"{rate:.1f}/s" if rate >= 0.1 else f"{rate * 60:.1f}/min")
+        words.append(_rate_words(rate))
     if phase.total is not None and number:
         words.append(f"{clock((phase.total - number) / rate - (elapsed_s - done.after_s))} left")
     elif phase.limit_s is not None:
@@ -152,3 +152,9 @@ def line(phase: Phase, done: Done, elapsed_s: float) -> str:
     else:
         words.append(clock(elapsed_s))
     return "   ".join([*words, done.also] if done.also else words)
+
+
+def _rate_words(per_second: float) -> str:
+    if per_second >= 10:
+        return f"{per_second:,.0f}/s"
+    return f"{per_second:.1f}/s" if per_second >= 0.1 else f"{per_second * 60:.1f}/min"

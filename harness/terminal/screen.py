@@ -23,8 +23,10 @@ from fencepost.histories.escaping import printable
 #: The latter leaves room for the prompt on a screen of 24.
 VALID_LINES, SCREEN_LINES = 10, 23
 COLUMNS = 80
+#: The columns before a label, its minimum width, the columns after it, and the mark for text that is left out.
 _INDENT, _LABEL, _GAP, _CUT = 2, 7, 2, "..."
 
+#: A text, or (text, style).
 Part = str | tuple[str, str]
 
 
@@ -37,7 +39,13 @@ class _Form(Enum):
 
 @dataclass(eq=False, slots=True)
 class Row:
-    """Lines that are shown or left out together. Only `Screen` makes rows."""
+    """Lines that are shown or left out together. Only `Screen` makes rows.
+
+    label: the word in the left column, such as "replay".
+    hang: the further indentation of a wrapped line.
+    below: a row without which this one is not shown.
+    brief: for a caveat, the form of one line that is shown if the row does not fit. That form points back to the row.
+    """
 
     form: _Form
     label: str
@@ -145,10 +153,11 @@ def _chosen(rows: Sequence[Row], most: int, width: int) -> list[Row]:
     shown = {row for row in rows if row.rank >= Rank.ALWAYS}
 
     def forms(whole: set[Row]) -> list[Row]:
-        return [form for row in rows if (form := row if row in whole else row.brief)]
+        candidates = (row if row in whole else row.brief for row in rows)
+        return [form for form in candidates if form is not None]
 
     def height(whole: set[Row]) -> int:
-        # Where the user keeps the store does not decide what is shown.
+        # Paths count without their folders, so that the place of the store does not decide what is shown.
         lines = (re.sub(r"\S*/", "", text.plain) for text in _rendered(forms(whole), width))
         return sum(max(1, math.ceil(cell_len(line) / width)) for line in lines)
 
@@ -187,7 +196,8 @@ def _rendered(rows: Sequence[Row], width: int | None) -> Iterator[Text]:
 
 def _lines(row: Row, lead: int, width: int | None) -> list[str]:
     lines = [printable(str(line)) for line in row.lines]
-    if row.brief is not None and row.rank == Rank.ALWAYS:
+    is_brief_form = row.brief is not None and row.rank == Rank.ALWAYS
+    if is_brief_form:
         return [_beginning(line, max(COLUMNS, width or COLUMNS) - lead) for line in lines]
     if row.form is _Form.QUOTE and width is not None:
         return [*(_without_middle(line, width - lead) for line in lines[:-1]), lines[-1]]

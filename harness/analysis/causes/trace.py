@@ -2,6 +2,9 @@
 
 A step is one callback of the scheduler. The scheduler numbers its entries consecutively. So the trace stores only the
 counter at the start of each step, which is enough to find the step that scheduled any entry.
+
+Example: the counter is 10 when step 3 starts, and 14 when step 4 starts. So step 3 has scheduled the entries 11 to 14,
+and is the cause of the steps that run them. Explanations and the debugger follow these causes backwards.
 """
 
 from array import array
@@ -82,31 +85,38 @@ class Trace:
     # --- recording ----------------------------------------------------------------------------------------------------
 
     def ran(self, entry: Timer) -> None:
+        """Begin a new step, in which the scheduler runs this entry."""
         self._times_us.append(self._scheduler.now_us)
         self._scheduled.append(self._scheduler.sequence)
-        first = entry[INCARNATION + 1 :][:1]
-        if first:
+        # An entry that a pause has delayed was scheduled again. It has its original number in a further field.
+        original = entry[INCARNATION + 1 :][:1]
+        if original:
             self._paused[len(self._entry_numbers)] = entry[NODE].node_id
-        self._entry_numbers.append(first[0] if first else entry[SEQUENCE])
+        self._entry_numbers.append(original[0] if original else entry[SEQUENCE])
         node = entry[NODE]
         if self._unread and node is not None:
+            # The step reads a message that has waited if that is an argument of its callback. A slow node takes its
+            # work from `waiting`, a queue of (callback, arguments).
             is_queued = node.waiting and entry[CALLBACK].__name__ == "_take_next"
             for argument in node.waiting[0][1] if is_queued else entry[ARGS]:
                 if (message := self._unread.pop((node.node_id, id(argument)), None)) is not None:
                     self._read(message)
 
     def sent(self, connection: Transport, direction: int, item: Item) -> None:
-        if item[1] is not None:
+        """Record a message, and link a response to its request by their correlation id."""
+        correlation_id, content = item
+        if content is not None:
             source, destination = connection.routes[direction]
-            message = Message(source, destination, item[1], self._scheduler.now_us, len(self._entry_numbers) - 1)
-            if item[0] >= 0 and direction == TO_SERVER:
-                self._requests[connection, item[0]] = message
-            elif item[0] >= 0:
-                message.answers = self._requests.pop((connection, item[0]), None)
+            message = Message(source, destination, content, self._scheduler.now_us, len(self._entry_numbers) - 1)
+            if correlation_id >= 0 and direction == TO_SERVER:
+                self._requests[connection, correlation_id] = message
+            elif correlation_id >= 0:
+                message.answers = self._requests.pop((connection, correlation_id), None)
             self.messages.append(message)
             self._in_flight[id(item)] = item, message
 
     def arrived(self, connection: Transport, direction: int, item: Item) -> None:
+        """Record that a message has reached its socket. The receiver reads it now, unless it is paused or slow."""
         _, message = self._in_flight.get(id(item), (None, None))
         if message is None:
             return

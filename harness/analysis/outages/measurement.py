@@ -97,7 +97,15 @@ def _assignment(leader: Replica) -> tuple[Sequence[int], int]:
 
 
 class _Observer:
-    """Goes through a timeline, and records an outage while no node provides a service."""
+    """Goes through a timeline, and records an outage while no node provides a service.
+
+    The timeline gives the roles and states of all nodes at any event. After each event that can affect a service, an
+    `_update_` method decides whether the service works, and `_record` opens or closes its outage. `gone` names nodes
+    that have just stopped or lost a role: a fault there is a likely cause.
+
+    A *hold* is a network fault that stalls only the connections that were open at its start. So a held link counts as
+    broken until a commit proves that a message has passed.
+    """
 
     def __init__(self, timeline: Timeline) -> None:
         self._timeline, self._header = timeline, timeline.header
@@ -108,6 +116,7 @@ class _Observer:
         self._quorum_passed_us = 0
         self._fetch_passed_us: dict[tuple[int, int], int] = {}
         self._partitions: dict[str, _Partition] = {}
+        #: Both are by (service, partition): the services that have ever worked, and the outages that have not ended.
         self._served: set[tuple[str, str | None]] = set()
         self._open: dict[tuple[str, str | None], Outage] = {}
         self._found: list[Outage] = []
@@ -261,8 +270,10 @@ class _Observer:
         takes_over = None if serving else self._failover_setting(name, partition)
         self._record(LEADER, name, bool(serving), nodes, takes_over)
         blocked = [self._blocks_writes(partition, leader) for leader in serving]
-        missing, setting = (blocked[-1] if blocked else None) or ([], takes_over)
-        self._record(WRITES, name, None in blocked, (*missing, *nodes), setting)
+        can_commit = None in blocked
+        blocks_newest = blocked[-1] if blocked else None
+        missing, setting = blocks_newest or ([], takes_over)
+        self._record(WRITES, name, can_commit, (*missing, *nodes), setting)
         if name.startswith(OFFSETS_TOPIC):
             works = any(one.is_coordinator and self._serves(node) for node, one in partition.replicas.items())
             self._record(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over)
@@ -308,6 +319,11 @@ class _Observer:
     def _record(
         self, what: str, key: str | None, works: bool, nodes: Iterable[int | None], setting: str | None
     ) -> None:
+        """Close the outage of a service if it works. Otherwise open one, or update the open one.
+
+        nodes: where to look for the fault that caused it, the most likely first.
+        setting: the name of the property that determines how long it lasts.
+        """
         place = (what, key)
         outage = self._open.get(place)
         if works:

@@ -18,8 +18,8 @@ class Reachability:
     """Follows which nodes can reach each other while network faults come and go.
 
     next_end_us: when the next cut or hold ends.
-    cuts: directed links.
-    holds: link -> its latest start.
+    cuts: the links that are cut now, each as (sender, receiver).
+    holds: each link that is held now -> when its latest hold began.
     """
 
     def __init__(self, timeline: Timeline) -> None:
@@ -78,17 +78,21 @@ class Reachability:
 
         passed_us: as in `is_stalled`. By default holds are ignored.
         """
-        return not others or len(others) < 2 * sum(
-            node == other or (self.connected(node, other) and not self.is_stalled(node, other, passed_us))
+        reached = [
+            other
             for other in others
-        )
+            if node == other or (self.connected(node, other) and not self.is_stalled(node, other, passed_us))
+        ]
+        return not others or 2 * len(reached) > len(others)
 
     def fault_at(self, nodes: Iterable[int | None], now_us: int) -> str | None:
         """Return the kind of the fault that is active at one of the nodes or has stopped it. Earlier nodes win."""
         for node in nodes:
             hit = [(fault, end_us) for fault, end_us in self._faults.get(node, ()) if fault.index <= self._index]
             if node is not None and hit:
-                since_us = now_us if self.runs(node) else hit[-1][0].time_us
+                # A node can stay down after its fault has ended. Then look at the time when it was last hit.
+                latest, _ = hit[-1]
+                since_us = now_us if self.runs(node) else latest.time_us
                 if active := [fault for fault, end_us in hit if end_us >= since_us]:
                     # A fault that only delays is the cause where no other is active.
                     return next((fault for fault in reversed(active) if not _only_delays(fault)), active[0]).f

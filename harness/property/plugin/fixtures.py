@@ -1,7 +1,11 @@
 """The fixtures `cluster`, `live_cluster` and `virtual_cluster`.
 
-`cluster` and `virtual_cluster` keep no state between runs. So they have the widest scope, and any fixture or Hypothesis
-test can take them. They end early, with the fixtures that have used them, if a test has other settings.
+Each is configured by a marker; that of `cluster` is `@pytest.mark.fencepost`. Each is also only a short name for the
+fixture with the prefix `fencepost_`, so a project can use the short name for a fixture of its own.
+
+`cluster` and `virtual_cluster` keep no state between runs. So they have session scope, and any fixture or Hypothesis
+test can take them. But the next test may have other markers or another seed. The fixture is then *outdated*:
+`end_outdated` tears it down, with the fixtures that have used it, and pytest sets it up again.
 """
 
 import warnings
@@ -46,7 +50,7 @@ class _Instance:
     origin: list[Any]
 
 
-#: By marker.
+#: The fixtures of ours that are set up now, by the name of their marker.
 _instances: dict[str, _Instance] = {}
 
 
@@ -65,7 +69,10 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]", request: Any) -> Generator[None, object, object]:
-    """Note the settings of our fixtures, and which others get them by name, because pytest does not."""
+    """Record the settings with which one of our fixtures is set up.
+
+    If another fixture gets ours with `getfixturevalue`, make it end with ours. pytest does that only for arguments.
+    """
     marker = settings.marker_of(fixturedef)
     if marker is not None and fixturedef.argname == settings.PREFIX + settings.FIXTURES[marker]:
         _instances[marker] = _Instance(fixturedef, request, _origin(_running(), marker))
@@ -95,7 +102,7 @@ def is_outdated(item: pytest.Item, marker: str) -> bool:
 
 
 def end_outdated(item: pytest.Item) -> None:
-    """Tear down those that the test may use, and that have the settings of an earlier test."""
+    """Tear down our fixtures that the test may use, and that have the settings of an earlier test."""
     usable = list(_instances) if may_request_by_name(item) else settings.requested(item)
     for marker in usable:
         if is_outdated(item, marker):
@@ -104,6 +111,7 @@ def end_outdated(item: pytest.Item) -> None:
 
 
 def _origin(item: pytest.Item, marker: str) -> list[Any]:
+    """Return all that configures a fixture for this test: the seed, the markers and the indirect parameters."""
     seed = settings.parameters(item).get(_SPEC) if marker == "fencepost" else None
     return [seed, *settings.sources(item, marker)]
 

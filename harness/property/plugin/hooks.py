@@ -94,7 +94,11 @@ def _is_used_by(item: pytest.Item, opened: OpenedCluster) -> bool:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]") -> Generator[None, object, object]:
-    """Any test that gets a fixture of a class or a module may look at its runs, so they count only at its end."""
+    """Put off the checks of what a fixture of a wider scope has made, because any of its tests may read the verdict.
+
+    The clean-up steps, unread runs and clusters that appear during its setup are its own. Its finalizers hand them
+    back, and the teardown of that test then deals with them.
+    """
     unread, earlier, clusters = context.unread, set(context.unread.words), list(context.clusters)
     steps = len(context.after_test)
     value = yield
@@ -117,7 +121,10 @@ def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]") -> Generator[None
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """After an error or a skip, nobody can look at the test's own runs. Its `xfail` does not cover those of others."""
+    """Do not check the test's own runs after an error or a skip, because it had no chance to read their verdicts.
+
+    Also keep a test's `xfail` from hiding a shared run or cluster that fails at its teardown.
+    """
     report = yield
     if call.excinfo is not None:
         context.unread.take()
@@ -141,13 +148,17 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
         while context.after_test:
             context.after_test.pop()()
         _judge_ended_clusters(item, is_last=nextitem is None)
-    if shared & context.unread.words.keys() - context.unread.shared:
+    no_longer_shared = shared - context.unread.shared
+    if no_longer_shared & context.unread.words.keys():
         item.stash[_SHARED_FAILURE] = True
     _fail_for_unread(context.unread.take(), "A fixture made this run, and no test looked at it")
 
 
 def _judge_ended_clusters(item: pytest.Item, is_last: bool) -> None:
-    """A check stops the cluster. So one that still runs, as that of a factory may, waits for a later test."""
+    """Fail the test for each cluster that has ended, is not valid, and whose verdict nobody has read.
+
+    A check stops the cluster. So one that a fixture still holds, or that still runs, waits for a later test.
+    """
     failures = []
     for opened in list(context.clusters):
         if not is_last and (opened.is_held or (opened.is_running is not None and opened.is_running())):
@@ -165,7 +176,11 @@ def _judge_ended_clusters(item: pytest.Item, is_last: bool) -> None:
 
 @contextmanager
 def _failing_for_lost_assertions(item: pytest.Item) -> Iterator[None]:
-    """The clients of a live cluster run in threads, tasks and callbacks, whose exceptions do not reach the test."""
+    """Fail the test for an assertion that failed inside the block and was hidden.
+
+    The clients of a live cluster run in threads, tasks and callbacks, whose exceptions do not reach the test.
+    So assertions are watched from the moment when the test has such a cluster.
+    """
     lost: list[str] = []
     with ExitStack() as watching:
 
@@ -229,6 +244,10 @@ def _found_no_example(error: Exception) -> bool:
 
 
 def _judge_examples(examples: dict[Hashable, Examples], notes: list[str], item: pytest.Item) -> None:
+    """Fail a Hypothesis test if too few examples have tested a subject, such as the faults or the operations.
+
+    A subject that is only `Desirable` gets a warning, if no example has tested it. So does each of the notes.
+    """
     from fencepost.histories.escaping import printable
     from fencepost.histories.plurals import count
 

@@ -1,4 +1,9 @@
-"""Finds which of our fixtures a test uses, and the settings that it gives them."""
+"""Finds which of our fixtures a test uses, and the settings that it gives them.
+
+Settings come from markers, such as `@pytest.mark.fencepost(brokers=5)`, and from indirect parameters. The one that is
+closest to the test wins. A project may have a fixture of its own with the name `cluster`, so ours are recognised by
+their module.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -12,6 +17,7 @@ FIXTURES = {"fencepost": "cluster", "live_cluster": "live_cluster", "virtual_clu
 #: Each fixture also has its name with this prefix, for projects that have taken the short one.
 PREFIX = "fencepost_"
 
+#: A fixture's name -> its definitions. Each overrides those before it, and can request the previous one by that name.
 Definitions = Mapping[str, Sequence["pytest.FixtureDef[Any]"]]
 
 
@@ -28,7 +34,7 @@ def requested(item: pytest.Item, definitions: Definitions | None = None) -> list
     if (info := getattr(item, "_fixtureinfo", None)) is None:
         return []
     names, markers = list(info.initialnames), []
-    for name in names:
+    for name in names:  # grows by the arguments of each fixture
         for definition in reversed((definitions or info.name2fixturedefs).get(name, ())):
             markers.append(marker_of(definition))
             names += [one for one in definition.argnames if one not in names]
@@ -89,8 +95,8 @@ def refuse_other_markers(item: pytest.Item, users: Mapping[str, str]) -> None:
 
     users: by marker, what the test configures with it.
 
-    That of a class or a module may be meant for other tests, so it gets a warning. One without arguments loses nothing,
-    and may be the project's own.
+    The marker of a class or a module may be meant for other tests, so it only gets a warning. One without arguments
+    loses nothing, and may be the project's own.
     """
     if not users:
         return

@@ -48,16 +48,20 @@ def exercise(system: System, plan: Plan, timeout_s: float = DEFAULT_TIMEOUT_S) -
 
 
 def _no_overlap(system: System, steps: Interleaving | list[list[Call]]) -> str:
-    """Return `Recording.no_overlap`. Whether threads overlap is chance, so a single plan of rounds gets no note."""
+    """Return the warning for the case that no two calls overlap; empty if the plan does not mean them to.
+
+    Whether threads overlap is chance, so a plan of rounds gets this warning only under Hypothesis.
+    """
 
     def are_concurrent(calls: Iterable[Call]) -> bool:
-        return len({call[0] for call in calls if call[1] not in system.faults}) > 1
+        return len({client for client, f, *_ in calls if f not in system.faults}) > 1
 
     note = f"no two calls of {type(system).__qualname__} overlapped, so races were not tested; "
     if not isinstance(steps, Interleaving):
         is_meant = currently_in_test_context() and any(map(are_concurrent, steps))
         return f"{note}each returned before the next thread started, so use interleavings" if is_meant else ""
-    is_meant = are_concurrent(steps.calls) and (currently_in_test_context() or any(map(any, steps.turns)))
+    switches_calls = any(turn != 0 for turns in steps.turns for turn in turns)
+    is_meant = are_concurrent(steps.calls) and (currently_in_test_context() or switches_calls)
     return f"{note}invoke must yield wherever other clients may run" if is_meant else ""
 
 
@@ -114,7 +118,7 @@ class _Attempt:
         try:
             made = system.invoke(*self.call)
             yields = inspect.isgenerator(made) or inspect.iscoroutine(made)
-            return CallOutcome(True, True, _run_to_end(made) if yields else made)
+            return CallOutcome(known=True, kept=True, result=_run_to_end(made) if yields else made)
         except Exception as error:
             return outcome_of(system, error)
 
@@ -143,7 +147,7 @@ def _round(system: System, calls: list[Call], timeout_s: float, recording: Recor
             outcome, called, ended = attempt.outcome, attempt.called, attempt.ended
         else:
             timed_out.add(call.client)
-            outcome = CallOutcome(False, True, why=f"no answer within {timeout_s:g} s")
+            outcome = CallOutcome(known=False, kept=True, why=f"no answer within {timeout_s:g} s")
             called, ended = attempt.called or began, 0
         assert outcome is not None
         recording.keep(system, call, called, ended, outcome)

@@ -62,7 +62,11 @@ def shown_partitions(past: Past, subject: Subject) -> list[str]:
 
 
 def _may_matter(past: Past, partition: str, end: int) -> bool:
-    """A partition must have changed hands. That of a coordinator, whose own panel shows this, must lack records too."""
+    """Whether the partition has had several leaders before the event `end`.
+
+    A coordinator's own panel shows that already. So in an internal topic, a new leader must also have lacked committed
+    records.
+    """
     starts = list(past.earlier(end, ev.LeaderStart, key=partition))
     if len({start.node for start in starts}) < 2:
         return False
@@ -83,13 +87,12 @@ def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -
         index = step["position"]
         if step["kind"] == "fault":
             index = past.events[bisect_right(past.events, step["time_us"], key=lambda one: one.time_us) - 1].index
-        limit = steps[number]["position"] if number < len(steps) else subject.end
+        next_position = steps[number]["position"] if number < len(steps) else subject.end
         for write in (one for one in past.all(ev.MetadataWrite) if one.index in step["events"]):
-            for applied in past.later(write.index, ev.MetadataApplied):
-                if applied.end_offset == write.end_offset:
-                    is_prompt = applied.index < limit and applied.time_us - write.time_us <= _COMMIT_US
-                    index = max(index, applied.index) if is_prompt else index
-                    break
+            later = past.later(write.index, ev.MetadataApplied)
+            commit = next((one for one in later if one.end_offset == write.end_offset), None)
+            if commit is not None and commit.index < next_position and commit.time_us - write.time_us <= _COMMIT_US:
+                index = max(index, commit.index)
         moments.append(Moment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
     shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
     return [*moments, Moment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]

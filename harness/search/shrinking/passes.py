@@ -3,6 +3,10 @@
 A pass proposes changed fields of the run's spec. `shrinker.accepts` runs the changed spec, and keeps it as
 `shrinker.spec` if it still breaks the same rule. `minimise` finds a short sublist that is still accepted. A record is a
 fault or an operation, as a dict.
+
+A fault starts at a time (`at_us`), or at a trigger (`at_point`): a failpoint, or the start or end of another fault. One
+that `remains` is permanent. `shrinker.best` is the result of the last accepted run. Its `injected` maps the index of
+each fault that was injected to its time and node.
 """
 
 from collections.abc import Callable, Sequence
@@ -39,7 +43,8 @@ _QUANTITIES = tuple(name for name, field in FIELDS.items() if isinstance(field.e
 
 def shrink(shrinker: Shrinker) -> None:
     """Run all passes until none makes the failure smaller, or the budget is used up."""
-    for shrinker.seeds in (1, _SEEDS_TRIED):
+    for seeds in (1, _SEEDS_TRIED):
+        shrinker.seeds = seeds
         before = None
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
@@ -171,10 +176,11 @@ def _close(shrinker: Shrinker, gap_us: int, from_us: int) -> bool:
             for record in records or ()
         ]
 
+    if gap_us <= 2 * _SHORT_GAP_US:
+        return False
     return any(
         shrinker.accepts(faults=earlier(shrinker.spec.faults, by_us), workload=earlier(shrinker.spec.workload, by_us))
         for by_us in (gap_us - _SHORT_GAP_US, gap_us // 2)
-        if gap_us > 2 * _SHORT_GAP_US
     )
 
 
@@ -277,13 +283,23 @@ def _simplify_transaction(shrinker: Shrinker, place: int) -> None:
         lambda lists: shrinker.first_accepted(having({**current(), "steps": steps}) for steps in lists),
     )
     before = current().get("steps", [])
-    steps = [["pause", _to_one_digit(step[1])] if step[0] == "pause" else step[:3] for step in before]
+    steps = [_simpler_step(step) for step in before]
     if steps != before:
         shrinker.accepts(**having({**current(), "steps": steps}))
+    # The fields of each group are removed together.
+    optional_groups: list[tuple[str, ...]] = [("timeout_us",), ("attempts",), ("end",)]
     polls = "output" in current() or ["poll"] in steps
-    for names in (("timeout_us",), ("attempts",), ("end",), () if polls else _CONSUMER_FIELDS):
+    if not polls:
+        optional_groups.append(_CONSUMER_FIELDS)
+    for names in optional_groups:
         if current().keys() & names:
             shrinker.accepts(**having({name: value for name, value in current().items() if name not in names}))
+
+
+def _simpler_step(step: list[Any]) -> list[Any]:
+    """Round a pause. Other steps keep two arguments, so ["send", topic, partition, count] loses its count."""
+    name, *arguments = step
+    return [name, _to_one_digit(arguments[0])] if name == "pause" else [name, *arguments[:2]]
 
 
 def simplify_members(shrinker: Shrinker) -> None:
