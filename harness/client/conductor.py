@@ -1,9 +1,14 @@
-"""Leads one run with a driver, in real or in virtual time. It has no clock, socket or pipe of its own.
+"""Leads one test run of a client library, in real or in virtual time. It has no clock, socket or pipe of its own.
+
+A *driver* is a small program that uses the library and prints what it does. Each of its instances has a *role*:
+producer, consumer or transactional pipeline. The caller passes their lines to `hear`, and calls `look` until the run is
+over. A *period* is a time in which the cluster serves clients, so that every role must make progress ("go on"). Its
+*outage* is the fault that keeps a broker down meanwhile, if there is one.
 
 The faults of the seed come first. Then every role must go on twice: once without any fault, and once while a broker
 stays down. If the seed has left a broker down, that part is first. Otherwise the conductor stops one.
 If none of the seed's faults has happened, that broker then returns, so that there is a fault to recover from.
-A case of the sweep has only its own faults.
+A *case* of the sweep, which tries one error of one request, has only its own faults.
 """
 
 from collections.abc import Sequence
@@ -32,6 +37,7 @@ from fencepost.model.kernel.randomness import Stream
 WORK_US, _LEAST_WORK_US = 10_000_000, 4_000_000
 #: Generated faults end after this time, because those that wait for steps delay each other.
 _MOST_FAULTS_US = 60_000_000
+#: A duration that outlasts the run: one day.
 UNTIL_HEALED_US = 86_400_000_000
 #: What one instance may print in a run.
 MOST_LINES = 200_000
@@ -65,7 +71,9 @@ class Conductor:
         self._execution, self._translator = execution, translator
         #: The roles whose stall has ended the run.
         self.stalled: list[Role] = []
+        #: The times at which the conductor ended all faults.
         self._healed_us: list[int] = []
+        #: (time, whether all partitions can take writes), for each change of that.
         self._serving: list[tuple[int, bool]] = []
         # What the partitions allow now, before any fault.
         can_fail_over = all(len(one.assigned) > one.min_isr for one in execution.view.replicas().values())
@@ -118,15 +126,15 @@ class Conductor:
             if isinstance(event, Injected):
                 self._begun.add(event.fault)
         self._events = len(execution.recorder.events)
-        if not self._serving or self._serving[-1][1] != self._has_replicas(spare=0):
-            self._serving.append((now_us, self._has_replicas(spare=0)))
+        is_serving = self._has_replicas(spare=0)
+        if not self._serving or self._serving[-1][1] != is_serving:
+            self._serving.append((now_us, is_serving))
         execution.header.client = asdict(replace(self._facts, checked_us=now_us))
         if any(one.nonsense or one.crash for one in reports.instances):
             return True
         if not all(one.alive_us for one in reports.instances):
-            return now_us - max(self._began_us, self._faults_end_us()) > limit_us(reports.wire) and self._give_up(
-                "an instance of the driver had not printed startup_complete"
-            )
+            is_late = now_us - max(self._began_us, self._faults_end_us()) > limit_us(reports.wire)
+            return is_late and self._give_up("an instance of the driver had not printed startup_complete")
         found = periods(reports, self._serving, now_us)
         if not found or found[-1].end_us < now_us:
             return self._wait_for_cluster(now_us)
@@ -182,7 +190,10 @@ class Conductor:
         self._execution.inject([stop])
 
     def _wait_for_cluster(self, now_us: int) -> bool:
-        """After other faults, the cluster may be unable to do without the broker that the seed has left down."""
+        """Wait for the next period, and end the faults if that takes too long. Return whether the run is over.
+
+        After other faults, the cluster may be unable to do without the broker that the seed has left down.
+        """
         since_us, wire = max(self._faults_end_us(), self._serving[-1][0], *self._healed_us), self._reports.wire
         self.words = "waiting for the faults to end" if since_us > now_us else "waiting for the cluster to recover"
         is_generated = not self._execution.header.requested_faults
@@ -198,8 +209,11 @@ class Conductor:
         ends_us = [
             one.event.time_us if is_outage(one, self._reports) else end_of(one, wire) for one in wire.faults.values()
         ]
-        waiting = () if self._healed_us and not self._has_stopped else (self._execution.spec.faults or ())
-        timed = waiting[-1:] if self._has_stopped else waiting
+        timed = self._execution.spec.faults or []
+        if self._has_stopped:
+            timed = timed[-1:]  # only the conductor's own stop of a broker is left
+        elif self._healed_us:
+            timed = []  # all were ended or cancelled
         return max([0, *ends_us, *(fault.get("at_us") or 0 for fault in timed)])
 
     def _heal(self) -> None:
@@ -208,6 +222,7 @@ class Conductor:
         self._healed_us.append(self._execution.cluster.now_us)
 
     def _give_up(self, why: str) -> bool:
+        """Note why the run is incomplete. Return True, which means that it is over."""
         self.gap = f"after {rough_duration(limit_us(self._reports.wire))}, {why}"
         return True
 

@@ -1,4 +1,12 @@
-"""Reads and writes Protobuf with Google's library. Its import and its functions raise PayloadError."""
+"""Reads and writes Protobuf with Google's library. Its import and its functions raise PayloadError.
+
+A `Schema` is one file, as a schema registry stores it. Its text is either `.proto` source or a compiled descriptor in
+base64, and its references are the files that it imports. Source is compiled with `protoc`. The class of a message is
+then built from the descriptors, so no generated code is needed.
+
+A file can define several messages. Confluent's framing names one by its *indexes*, or path: (1, 0) is the first message
+that is nested in the file's second message.
+"""
 
 import base64
 import importlib.util
@@ -77,7 +85,10 @@ def encode(schema: Schema, datum: object) -> bytes:
 
 
 def _fields(message: Any) -> dict[str, object]:
-    """A number that is missing is 0, as in proto3. An empty text is no id."""
+    """Return a message's fields as plain data.
+
+    A number that is missing is 0, as in proto3. A missing text stays missing, because it cannot be a record's id.
+    """
 
     def plain(value: Any) -> object:
         if isinstance(value, str | bytes | int | float):
@@ -124,9 +135,10 @@ def _files(schema: Schema, name: str) -> dict[str, Any]:
     try:
         file = FileDescriptorProto.FromString(base64.b64decode(schema.text, validate=True))
     except (DecodeError, ValueError):
-        file = None
+        file = None  # the text is source
     files, references = dict[str, Any](), dict(schema.references)
-    for imported in _all_imports(schema.text) if file is None else file.dependency:
+    imports = _all_imports(schema.text) if file is None else file.dependency
+    for imported in imports:
         files |= _files(references.get(imported) or _built_in(imported), imported)
     if file is None:
         file = _compiled(schema.text, FileDescriptorSet(file=files.values()))
@@ -149,7 +161,7 @@ def _built_in(name: str) -> Schema:
 
 
 def _compiled(source: str, imported: Any) -> Any:
-    """The imports are given as descriptors, so no name from a registry becomes a path."""
+    """Return the descriptor of a source. The imports are descriptors, so no name from a registry becomes a path."""
     has_module = importlib.util.find_spec("grpc_tools") is not None
     if not has_module and shutil.which("protoc") is None:
         raise PayloadError(f"the schema needs Protobuf's compiler; {_INSTALL}")

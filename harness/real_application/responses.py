@@ -1,7 +1,12 @@
-"""Makes a real broker's response like one of the simulated broker's handlers.
+"""Prepares a real broker's response for the application, so that it can be treated like that of a simulated broker.
 
-Addresses become those of the relay. The response gets the notes from which the history's operations are made (see
-`wire.codec.writer`), and it is said which points of the application it reaches.
+With `--real-kafka`, the application connects to a *relay* in Fencepost, which passes its requests on to real brokers.
+Each decoded response goes through three steps here:
+
+- The brokers' addresses become those of the relay, so that the client does not bypass it.
+- It gets fields that begin with `_`, such as the outcome of each batch. They are not sent; the history's operations are
+  made from them. An *attempt* is one sending of a batch, and has a name in the history.
+- Its *points* are returned: the moments for which a fault can wait, such as "acknowledged".
 """
 
 from collections.abc import Iterator

@@ -1,5 +1,8 @@
 """Run the tasks of a pool on a Dask cluster. Scheduling, retries and scaling are Dask's.
 
+An *item* is one piece of work, such as a seed. A Dask task runs the pool's function on a batch of items. `DaskPool`
+keeps enough tasks outstanding for all workers, and polls for their results.
+
 Dask is imported only by `DaskCluster.connect`. Tasks and results travel as bytes, so the scheduler does not need
 Fencepost. Every task first compares the worker's version with the client's, because workers can join at any time.
 A worker that sends no heartbeat is frozen. Dask removes it only after minutes, so its tasks go to the other workers.
@@ -125,12 +128,11 @@ class DaskCluster:
         with self.asking():
             identity = self.client.sync(self.client.scheduler.identity, callback_timeout=2 * _ANSWER_S, **every)
         workers, known, self._watched = identity["workers"], self._heartbeats, now
-        self._heartbeats = {
-            address: known[address]
-            if known.get(address, (None,))[0] == worker["last_seen"]
-            else (worker["last_seen"], now)
-            for address, worker in workers.items()
-        }
+        self._heartbeats = {}
+        for address, worker in workers.items():
+            heartbeat, since = known.get(address, (None, now))
+            is_new = worker["last_seen"] != heartbeat
+            self._heartbeats[address] = (worker["last_seen"], now if is_new else since)
         frozen = {address for address, (_, since) in self._heartbeats.items() if now >= since + silence_s}
         why = f"is frozen (no heartbeat for {silence_s:.0f} s)"
         if frozen and len(frozen) == len(workers):
@@ -230,7 +232,7 @@ class DaskPool:
         free = max(0, self.capacity - len(self._outstanding))
         ready = list(islice(takewhile(lambda item: not isinstance(item, NotYet), items), free * self._items_per_task()))
         # Tasks are smaller if there are too few items for all workers.
-        size = -(-len(ready) // free) if ready else 1
+        size = math.ceil(len(ready) / free) if ready else 1
         self._submit([ready[first : first + size] for first in range(0, len(ready), size)])
 
     def _items_per_task(self) -> int:
@@ -258,6 +260,10 @@ class DaskPool:
         return futures
 
     def _results(self, done: list[Any]) -> Iterator[TaskResult]:
+        """Yield the results of these tasks.
+
+        An answer is the pickled results, the version of a worker with other code, or an exception.
+        """
         answers = self._answers(done)
         self._release([future for future, _ in answers])
         for future, answer in answers:
@@ -265,7 +271,7 @@ class DaskPool:
             if isinstance(answer, bytes):
                 results, took_s = pickle.loads(answer)
                 item_s, known = took_s / len(batch), self._cluster.item_s
-                known[self._task] = 0.9 * known.get(self._task, item_s) + 0.1 * item_s
+                known[self._task] = 0.9 * known.get(self._task, item_s) + 0.1 * item_s  # a moving average
                 yield from (TaskResult(item, *result) for item, result in zip(batch, results, strict=True))
             elif isinstance(answer, str | ImportError | AttributeError):
                 raise self._cluster.refusal("a worker that has joined", answer)
@@ -290,7 +296,8 @@ class DaskPool:
                 results = (
                     client.sync(client.gather, finished, errors="skip", callback_timeout=_ANSWER_S) if finished else []
                 )
-                answers += zip(finished, results, strict=True) if len(results) == len(finished) else ()
+                if len(results) == len(finished):
+                    answers += zip(finished, results, strict=True)
         return answers
 
 

@@ -1,4 +1,14 @@
-"""Finds the assertions that would not fail their test: those swallowed, and those never reached."""
+"""Finds the assertions that would not fail their test: those swallowed, and those never reached.
+
+When a test runs an application, an `assert` can be lost in two ways:
+
+- It fails in a handler, and the framework catches the error. `watching_assertions` sees that through hooks in pytest,
+  `logging` and `threading`.
+- It never runs, because its coroutine is stopped first, as in `await serve_forever(); assert seen`. `assertion_after`
+  finds it in the source of the function that was stopped.
+
+*Own* code is the user's, as opposed to that of libraries.
+"""
 
 import ast
 import asyncio
@@ -93,6 +103,7 @@ def _report_raised(on_failure: Callable[[str], None], error: BaseException | Non
 
 
 def _report(on_failure: Callable[[str], None], text: str, stack: Iterable[tuple[FrameType, int]]) -> None:
+    """Report a failure with the user's frames, unless there is none or one of them expects an AssertionError."""
     own = [(frame, line) for frame, line in stack if frames.is_own(frame.f_code.co_filename)]
     if own and not any(_EXPECTS_FAILURE.search(_source(frame.f_code)) for frame, _ in own):
         on_failure("".join([f"AssertionError: {text}\n", *traceback.StackSummary.extract(own).format()]).rstrip())
@@ -115,9 +126,14 @@ def is_of_a_test(module: Mapping[str, Any]) -> bool:
 
 
 def _statements_after(parent: ast.AST, line: int) -> Iterator[ast.stmt]:
-    """Leave out the rest of a loop that has begun, and the branch that an `if` has not taken."""
-    is_in_body = isinstance(parent, ast.If) and parent.body[0].lineno <= line <= (parent.body[-1].end_lineno or 0)
-    for node in parent.body if isinstance(parent, ast.If) and is_in_body else ast.iter_child_nodes(parent):
+    """Yield the simple statements that were still to run after this line.
+
+    Leave out the rest of a loop that has begun, and the branch that an `if` has not taken.
+    """
+    children: Iterable[ast.AST] = ast.iter_child_nodes(parent)
+    if isinstance(parent, ast.If) and parent.body[0].lineno <= line <= (parent.body[-1].end_lineno or 0):
+        children = parent.body
+    for node in children:
         if isinstance(node, _FUNCTIONS) or (isinstance(node, _LOOPS) and node.lineno <= line):
             continue
         if isinstance(node, ast.Assert | ast.Expr | ast.Assign | ast.Return) and node.lineno > line:
@@ -130,7 +146,7 @@ def _statements_after(parent: ast.AST, line: int) -> Iterator[ast.stmt]:
 
 
 def _asserts(statement: ast.stmt, names: Mapping[str, Any], seen: set[CodeType]) -> bool:
-    """Follow only calls by a plain name.
+    """Return whether a statement asserts, or calls a test's function that does. Follow only calls by a plain name.
 
     names: what the statement can see.
     seen: the functions that were searched.

@@ -1,4 +1,8 @@
-"""Starts the processes of an application with `guest` in them.
+"""Starts the processes of an application for a run in virtual time.
+
+Each must load the package `guest`, which replaces its clock and network, before the user's program. So a
+`sitecustomize` module is put on its PYTHONPATH, and an environment variable gives that module its *task*: to join the
+simulation, or to become a fork server. A *channel* is the socket on which a process talks to Fencepost.
 
 A command that is Python itself is started once, as a *fork server*. It stops before the user's program, imports the
 libraries that the program uses, and forks for each start of an instance. That saves most of the time of a run.
@@ -16,6 +20,7 @@ import subprocess
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -78,7 +83,7 @@ def why_not_python(words: Sequence[str]) -> Unsupported | None:
     """Return why `guest` cannot get into this command, if that is known before it runs."""
     name = os.path.basename(words[0])
     if _PYTHON.fullmatch(name):
-        options = words[1 : next((place for place, word in enumerate(words) if place and word[:1] != "-"), len(words))]
+        options = takewhile(lambda word: word.startswith("-"), words[1:])
         option = next(filter(_ISOLATING.fullmatch, options), None)
         return None if option is None else Unsupported(f"Python with the option {option}", "leave it out")
     if name in _WRAPPERS:

@@ -1,7 +1,12 @@
-"""Runs the cluster and the application's processes in lockstep. It takes the place of `WireServer`.
+"""Runs the simulated cluster and the application's processes in lockstep, for `--virtual-time`.
 
-Only one of them runs at any moment, and virtual time passes only while all processes wait. Nothing happens between the
-calls of `sleep`.
+It takes the place of `WireServer`, which uses sockets and real time. Here each process is a *guest*: its clock and its
+connections are replaced, and it exchanges messages with this server. In a *step*, a guest gets the time and its inbox,
+and runs until it waits again. Its *pace* gives small random delays, so that the seed varies the order of events. A
+*sleeper* is Fencepost's own background work, such as the writing of input.
+
+`sleep` is the main loop, and nothing happens between its calls. It runs a guest that is due, or else a sleeper that is
+due, or else the cluster. So only one of them runs at any moment, and virtual time passes only while all processes wait.
 """
 
 import contextlib
@@ -158,6 +163,11 @@ class VirtualServer:
         guest.inbox.append(message)
 
     def _step(self, guest: Guest) -> None:
+        """Run a guest until it waits or ends, and act on its messages.
+
+        A program begins with HELLO, which is answered with its seed. A further HELLO comes from a program that has
+        replaced the first by `exec`. WAIT says when the guest wants to run again.
+        """
         guest.pace.note_step(self.now_us)
         inbox, guest.inbox, guest.notes = [*guest.notes, *guest.inbox], [], []
         messages = guest.process.step(self.now_us, inbox) if guest.is_started else guest.process.step()
@@ -167,13 +177,15 @@ class VirtualServer:
             guest.inbox = [] if guest.is_started else inbox
             guest.is_started = True
             messages = guest.process.step(self.now_us, guest.seed)
-            guest.seed += "'"
+            guest.seed += "'"  # the next program gets another seed
         if messages and messages[-1][0] == channel.WAIT:
             _, until_us, is_idle = messages.pop()
-            guest.due_us = (
-                _NEVER_US if until_us is None else until_us + (guest.pace.delay_us(until_us) if is_idle else 0)
-            )
-            guest.due_us = self.now_us if guest.inbox else guest.due_us
+            if until_us is None:
+                guest.due_us = _NEVER_US
+            else:
+                guest.due_us = until_us + (guest.pace.delay_us(until_us) if is_idle else 0)
+            if guest.inbox:
+                guest.due_us = self.now_us
         self._act(guest, messages)
 
     def _act(self, guest: Guest, messages: list[Message]) -> None:

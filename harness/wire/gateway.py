@@ -1,7 +1,13 @@
-"""The hosts of the applications: bytes in, bytes out.
+"""Carries the bytes of real clients into the simulated network, and the brokers' responses out of it.
+
+The caller owns the sockets, and passes on what it reads. The gateway splits those bytes into *frames*, one for each
+request, decodes them, and sends them to the simulated broker. It encodes each response and appends it to `output`.
 
 Each application instance has a node of the simulation, and each of its TCP connections is a stream from that node to a
 broker. So all network faults apply. A paused host neither sends nor reads, and a killed one loses its connections.
+
+A *point* is a moment for which a fault can wait, such as "sending-commit". It is reported to the scheduler's `probes`.
+A *gap* is a reason why the run cannot be VALID.
 """
 
 from collections import Counter
@@ -186,6 +192,7 @@ class Gateway:
                 return
             frame = self._decoded(connection.session, bytes(unread[_LENGTH_BYTES:end]))
             if not connection.is_held and _report_sending(connection, frame):
+                # Come back to this frame in a new event, so that a fault can act before it leaves.
                 connection.is_held = True
                 connection.host.schedule(0, self.receive, connection.session.number, b"")
                 return

@@ -1,4 +1,8 @@
-"""Sockets and the wall clock around a `WireExecution`.
+"""Serves a simulated cluster on real TCP ports, in real time, so that any Kafka client can connect to it.
+
+The simulation is a `WireExecution`, which has no sockets. One thread gives it each new connection and all received
+bytes (`take`), runs the events that are due, sends the responses, and sleeps until the next event or input. A *gap* is
+a reason why the run cannot be VALID.
 
 Each application instance has a port for each broker, and Metadata gives it these ports. A port refuses connections
 while its broker does not listen. A broker that cannot be reached accepts them and stays silent, where a real one would
@@ -101,6 +105,7 @@ class WireServer:
         self.error: Exception | None = None
         self.authority: Authority | None = None
         self.watchers: dict[int | None, list[SocketWatcher]] = {}
+        #: What the cluster has to send: (connection, bytes), or (connection, None) to close it.
         self._output = self.execution.gateway.output = list[tuple[int, bytes | None]]()
         self._host, self._first_port, self._advertised_host = host, port, advertised_host or host
         self._selector = selectors.DefaultSelector()
@@ -309,11 +314,12 @@ class WireServer:
         for instance in range(len(execution.hosts)):
             for broker_id in execution.cluster.brokers:
                 port = self._ports.get((instance, broker_id)) or self._add_port(instance, broker_id)
-                if port.is_listening == execution.refuses(instance, broker_id):
+                should_listen = not execution.refuses(instance, broker_id)
+                if port.is_listening != should_listen:
                     self._switch(port)
 
     def _add_port(self, instance: int, broker_id: int) -> _Port:
-        bound = self._bound(self._first_port and self._first_port + len(self._ports))
+        bound = self._bound(self._first_port + len(self._ports) if self._first_port else 0)
         port = self._ports[instance, broker_id] = _Port(instance, broker_id, bound, bound.getsockname()[1])
         self.clock.on_port(port.number)
         self.execution.take(Kind.ADDRESS, data=[instance, broker_id, self._advertised_host, port.number])
@@ -424,7 +430,8 @@ class WireServer:
         self._flush(client)
 
     def _send_output(self) -> None:
-        output, self._output[:] = list(self._output), ()
+        output = list(self._output)
+        self._output.clear()
         limit = self.execution.wire_spec.limits.unsent_bytes
         for number, data in output:
             client = self._clients.get(number)

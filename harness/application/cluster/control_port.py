@@ -108,7 +108,11 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _route(self) -> str | None:
         """Return the path after the token, or None without the token."""
-        _, token, route = (*b"".join(self.raw_requestline.split()[1:2]).partition(b"?")[0].split(b"/", 2), b"", b"")[:3]
+        # The line is "METHOD /TOKEN/ROUTE?QUERY VERSION", and any part may be missing.
+        words = self.raw_requestline.split()
+        path = words[1].partition(b"?")[0] if len(words) > 1 else b""
+        _, _, after_slash = path.partition(b"/")
+        token, _, route = after_slash.partition(b"/")
         is_known = hmac.compare_digest(token, self.server.token.encode())
         return "/" + route.strip(b"/").decode(errors="replace") if is_known else None
 

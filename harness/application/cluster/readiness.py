@@ -2,6 +2,11 @@
 
 A new group starts at the end of its partitions by default, so it would never see what is written before its first
 fetch. In production it has offsets.
+
+So the input waits until every input partition has been fetched, and every running instance *works* (it has fetched,
+produced or got an assignment) and has fetched the input partitions that are assigned to it. That may never happen. So
+the wait also ends after a time without *news*: an instance's first connection, first work, or first fetch of a
+partition.
 """
 
 import json
@@ -22,10 +27,12 @@ from fencepost.histories.vocabulary import (
     LeaderStart,
 )
 
-#: How long after the last news it waits: for an instance that may not use Kafka, once all input is being read;
+#: The longest wait without news once all input is being read. An idle instance may not use Kafka at all.
 _FOR_IDLE_INSTANCE_US = 10_000_000
-#: for a partition that nobody may ever read; and for that while an instance has not even connected.
-_FOR_READER_US, _FOR_START_US = 30_000_000, 120_000_000
+#: The same while a partition is unread. Perhaps nobody will ever read it.
+_FOR_READER_US = 30_000_000
+#: In place of `_FOR_READER_US` while an instance has not even connected.
+_FOR_START_US = 120_000_000
 #: After a rebalance, a consumer without offsets looks for the end of its partitions again.
 _SETTLED_US = 1_000_000
 
@@ -42,9 +49,11 @@ class Readiness:
         self._for_reader_us = min(_FOR_READER_US, max(limit_us or _FOR_READER_US, _FOR_IDLE_INSTANCE_US))
         self._first_event, self._events, self._inputs = len(execution.recorder.events), 0, len(execution.inputs)
         self._partitions: set[str] = set()
+        #: (instance, partition that it has fetched)
         self._reads: set[tuple[int, str]] = set()
         self._connected: set[int] = set()
         self._working: set[int] = set()
+        #: (instance, group, client id) -> its last assignment
         self._assignments: dict[tuple[int, str, str | None], AppAssignment] = {}
         self._news_us, self._rebalanced_us = execution.cluster.now_us, 0
 
@@ -73,7 +82,7 @@ class Readiness:
     def _read(self) -> None:
         execution, known = self._execution, (len(self._reads), len(self._connected), len(self._working))
         opened = [one for one in execution.inputs[self._inputs :] if one.kind == Kind.OPEN]
-        self._connected.update(json.loads(one.data)[0] for one in opened)
+        self._connected.update(json.loads(one.data)[0] for one in opened)  # the data is [instance, broker]
         for event in execution.recorder.events[self._events :]:
             if isinstance(event, LeaderStart | LeaderSeen) and topic_of(event.key) in self._topics:
                 self._partitions.add(event.key)

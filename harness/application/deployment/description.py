@@ -1,4 +1,12 @@
-"""All that the user has asked for, whether by options, in a file or in a marker of pytest. No run changes it."""
+"""The description of an application under test: a `Deployment`, with its parts.
+
+All that the user has asked for, whether by options, in a file or in a marker of pytest. No run changes it.
+
+A *service* is one of the user's programs, and runs as one or more *instances*. A *feed* gives the services input. A
+*dependency* is a server outside Kafka that they call. A *pipeline* says in which topics the records of some input
+topics must have their output. An `Aim` names the service and the topics whose requests trigger the faults of a
+scenario.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -184,10 +192,11 @@ class Deployment:
         if not pipelines:
             return aim._replace(input=self.fed[0]) if is_alone and self.fed else aim
         inputs, outputs = pipelines[0]
-        inputs = tuple(topic for topic in inputs if topic in self.fed)[:1] or inputs
-        return aim._replace(
-            input=inputs[0] if len(inputs) == 1 else None, output=None if outputs[1:] else "".join(outputs)
-        )
+        only_input = inputs[0] if len(inputs) == 1 else None
+        aim = aim._replace(input=next((topic for topic in inputs if topic in self.fed), only_input))
+        if len(outputs) > 1:
+            return aim  # a write to any topic counts
+        return aim._replace(output=outputs[0] if outputs else "")
 
     def instances_of(self, aim: Aim) -> Sequence[int]:
         """Return the instances whose requests count for a scenario."""

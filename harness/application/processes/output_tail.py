@@ -1,4 +1,9 @@
-"""Passes on what an application prints, and keeps its last lines for the verdict."""
+"""Passes on what an application prints, and keeps its last lines for the verdict.
+
+The output may hold secrets, which are replaced by stars in two ways. `without_passwords` replaces the known ones, which
+`hiding` has registered, in all output. `without_secrets` replaces what only looks like one, such as `token=abc`, in the
+lines that are kept.
+"""
 
 import contextlib
 import html
@@ -29,7 +34,7 @@ _SECRET = re.compile(
 #: An option that a secret follows.
 SECRET_OPTION = re.compile(r"(?:^|\s)--?[\w-]*(?:password|passwd|secret|token|api-?key)[\w-]*(?:\s|$)", re.IGNORECASE)
 
-#: The `printed_forms` of those of the clusters that are running in this process.
+#: The secrets of the clusters that are running in this process, in all their `printed_forms`.
 PASSWORDS: list[str] = []
 #: To hide a shorter one in all that is passed on would garble the output, and give the password away.
 _SHORTEST_HIDDEN = 4
@@ -76,6 +81,7 @@ def secrets_of(name: str, value: str) -> list[str]:
     is_token = len(value) >= _SHORTEST_TOKEN and not (value.isalpha() or os.path.exists(value))
     if not (is_token or _DOUBTFUL_NAME.search(name)):
         return []
+    # A secret inside the value, such as the password of a URL: the match without the group that comes before it.
     parts = [found[0][len(found[found.lastindex or 0]) :].strip("\"'") for found in _SECRET.finditer(value)]
     return [value, *parts]
 
@@ -188,7 +194,9 @@ class OutputTail:
         unfinished, by_lines = b"", destination is not None and (os.isatty(destination) or bool(PASSWORDS))
         while data := os.read(source, _READ_BYTES):
             text = unfinished + data
-            end = text.rfind(b"\n") + 1 or (len(text) if len(text) > _READ_BYTES else 0)
+            end = text.rfind(b"\n") + 1
+            if not end and len(text) > _READ_BYTES:  # a very long line is taken in parts
+                end = len(text)
             whole, unfinished = text[:end], text[end:]
             self._take(whole, whole if by_lines else data, destination)
         self._take(unfinished, unfinished + b"\n" if by_lines and unfinished else b"", destination)

@@ -1,4 +1,9 @@
-"""Finds the process at the other end of a client's connection. Only Linux shows other processes than our own."""
+"""Finds the process at the other end of a client's connection. Only Linux shows other processes than our own.
+
+The signal of a fault goes to the process group of an application's instance, so it hits the Kafka client only if that
+runs in the group. To find out, the connection's two ports are looked up in /proc/net/tcp, which gives the inode of the
+client's socket. The process that has this inode among its files in /proc/PID/fd holds the connection.
+"""
 
 import contextlib
 import errno
@@ -39,6 +44,16 @@ class _End(NamedTuple):
     link: str
 
 
+class _Status(NamedTuple):
+    """The first fields of /proc/PID/stat after the name.
+
+    state: such as R (running), S (sleeping) or Z (zombie).
+    """
+
+    state: str
+    parent: int
+
+
 def holder_of(connection: socket.socket, group: int, mark: bytes) -> Holder:
     """Return who has the other end.
 
@@ -68,7 +83,7 @@ def is_seen_running(connection: socket.socket) -> bool:
     for pid in _processes():
         with contextlib.suppress(OSError):
             if _has_open(pid, link):
-                return _status(PROC / str(pid))[0] in ("R", "S") and not _is_frozen(pid)
+                return _status(PROC / str(pid)).state in ("R", "S") and not _is_frozen(pid)
     return False
 
 
@@ -89,7 +104,7 @@ def is_group_alive(group: int) -> bool:
         return True
     for pid in members(group):
         with contextlib.suppress(OSError):
-            if any(_status(task)[0] != "Z" for task in (PROC / f"{pid}/task").iterdir()):
+            if any(_status(task).state != "Z" for task in (PROC / f"{pid}/task").iterdir()):
                 return True
     return False
 
@@ -107,6 +122,7 @@ def _holder_of_end(end: _End, group: int, mark: bytes) -> Holder:
 
 
 def _holder_of_process(pid: int, group: int, mark: bytes) -> Holder:
+    """A process outside the group is the test's if it descends from ours, and none on the way has the mark."""
     if os.getpgid(pid) == group:
         return Holder.GROUP
     while pid != os.getpid():
@@ -115,7 +131,7 @@ def _holder_of_process(pid: int, group: int, mark: bytes) -> Holder:
                 return Holder.OUTSIDE
         except PermissionError:
             return Holder.OUTSIDE
-        pid = int(_status(PROC / str(pid))[1])
+        pid = _status(PROC / str(pid)).parent
     return Holder.TEST
 
 
@@ -145,14 +161,15 @@ def members(group: int) -> list[int]:
     return members
 
 
-def _status(task: Path) -> list[str]:
-    """Return the state of a process or a thread, its parent's id, and further fields."""
-    return (task / "stat").read_text(errors="replace").rpartition(")")[2].split()
+def _status(task: Path) -> _Status:
+    """Return the status of a process or a thread."""
+    state, parent, *_ = (task / "stat").read_text(errors="replace").rpartition(")")[2].split()
+    return _Status(state, int(parent))
 
 
 def _has_open(pid: int, link: str) -> bool:
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        if _status(PROC / str(pid))[0] == "Z":
+        if _status(PROC / str(pid)).state == "Z":
             return False
         for descriptor in (PROC / f"{pid}/fd").iterdir():
             with contextlib.suppress(FileNotFoundError):

@@ -9,6 +9,10 @@ evidence comes from the client's TCP connections, so it does not depend on the r
   the system does not show that, a request that comes after the sockets were drained reveals the client.
 - If the instance has no connection at a fault, its other connections show whether its client runs in the group.
 - With the user's own command for a fault, the client may be anywhere. It must still disconnect, or stand still.
+
+A *survivor* is a client that outlives the kill of its instance. A `Signalled` is one fault for one instance, and its
+`miss` says why it did not hit. The `Holder` of a connection says who has its other end: the command's process group, a
+process outside that, or the test itself.
 """
 
 import contextlib

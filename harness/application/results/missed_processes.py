@@ -1,5 +1,10 @@
 """Finds the faults that were to kill, stop or pause the application, and are not known to have hit it.
 
+Such a fault hits a simulated host, and is passed on to the real process of that application instance as a signal. It
+*misses* if there was no process, or if the Kafka client ran elsewhere, as in a container. Then the run has not tested
+what it claims. `course.signalled` has what became of each signal; it is None if Fencepost did not start the
+application. A *scenario* is a named group of faults, and a *gap* is a reason against VALID.
+
 A client that went on always prevents VALID, and so does a requested fault that found no client. A generated fault that
 found none is like one that was skipped: the run counts if another fault had an effect.
 """
@@ -79,7 +84,7 @@ def _missed(execution: WireExecution, course: Course) -> list[_Missed]:
             if miss is None and is_crash and _keeps_its_id(events, event, instance):
                 miss = Miss.SAME_ID
             if miss is not None and not _is_meant(event, miss, scenario, course):
-                found.append(_Missed(event, instance, miss, scenario, False))
+                found.append(_Missed(event, instance, miss, scenario, is_tolerated=False))
     has_other_faults = bool(injected_faults(events) - {one.event.fault for one in found})
 
     def is_tolerated(one: _Missed) -> bool:
@@ -98,7 +103,9 @@ def _miss_of(event: Injected, instance: int, course: Course) -> Miss | None:
     for miss in misses:
         if miss is not None and not miss.is_idle:
             return miss
-    return None if None in misses else next(iter(misses), Miss.NO_PROCESS)
+    if None in misses:  # it has hit a client
+        return None
+    return misses[0] if misses else Miss.NO_PROCESS
 
 
 def _keeps_its_id(events: Sequence[Event], kill: Injected, instance: int) -> bool:
@@ -113,8 +120,12 @@ def _keeps_its_id(events: Sequence[Event], kill: Injected, instance: int) -> boo
 
 def _client_of(request: AppProduce | AppCommit) -> str | int | None:
     """Return an id that a new process cannot have. A transactional id keeps its producer id."""
-    own_id = request.producer[0] if request.producer and request.transactional_id is None else None
-    return (isinstance(request, AppCommit) and request.member) or own_id
+    if isinstance(request, AppCommit) and request.member:
+        return request.member
+    if request.producer and request.transactional_id is None:
+        producer_id, *_ = request.producer
+        return producer_id
+    return None
 
 
 def _is_meant(event: Injected, miss: Miss, scenario: str | None, course: Course) -> bool:

@@ -44,14 +44,15 @@ def disagreement(course: Course, one: Outputs, other: Outputs) -> str | None:
     """Return why the outputs of two runs without faults cannot serve as a baseline, or None if they agree."""
     for topic, records in one.items():
         others = other.get(topic, [])
-        if dict(records) != dict(others) if course.expected.expect == "final" else Counter(records) != Counter(others):
+        is_final = course.expected.expect == "final"  # only the last value of each key counts
+        are_same = dict(records) == dict(others) if is_final else Counter(records) == Counter(others)
+        if not are_same:
             return (
                 f"two runs without faults wrote different records to {topic}, so there is no baseline; take times "
                 "and random values out of the output, or use --expect each or --verify"
             )
-        is_ordered = course.expected.expect != "final" and not Facts(allow=course.expected.allow).allows(
-            KEY_ORDER, topic
-        )
+        is_ordered = not is_final and not Facts(allow=course.expected.allow).allows(KEY_ORDER, topic)
+        # Records without a key may come in any order.
         if is_ordered and {**by_key(records), None: []} != {**by_key(others), None: []}:
             return (
                 f"two runs without faults wrote the records of one key to {topic} in different orders, so there is "
@@ -61,7 +62,11 @@ def disagreement(course: Course, one: Outputs, other: Outputs) -> str | None:
 
 
 def keys_of(execution: WireExecution, course: Course, records: Sequence[str]) -> list[str]:
-    """Return a key for each of `Violation.records` that has one. An id that is not the key follows in parentheses."""
+    """Return a key for each of `Violation.records` that has one. An id that is not the key follows in parentheses.
+
+    A record is named either `BATCH#POSITION`, or by the hash of its key or id. A hash is looked up by hashing all known
+    keys and ids.
+    """
     contents = execution.wire_spec.contents or ContentSpec()
     found: dict[str, str] = {}
     for name in records:

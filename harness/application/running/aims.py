@@ -6,6 +6,8 @@ the *profile*, which says what the application did in a run without faults.
 
 Example: two services each have one group. `crash-after-commit` then runs twice, as `crash-after-commit:billing` and
 `crash-after-commit:shipping`. If one of them never commits, its run is marked as not applicable.
+
+The `output` of an aim is the topic whose writes count. None means any topic, and "" that it has no output in Kafka.
 """
 
 from collections.abc import Iterator, Sequence
@@ -103,8 +105,10 @@ def _with_topics(aim: Aim, group: WorkingGroup, deployment: Deployment, profile:
             return aim._replace(input=read[0], output=max(outputs, key=writes, default=""))
     topic = min(group.topics, key=lambda one: (one not in deployment.fed, writes(one)))
     others = [one for one in profile.groups if one != group and set(one.instances) & set(group.instances)]
-    # Beside another group, a write may be that group's, and only a commit is surely its own.
-    return aim._replace(input=topic, output="" if others else aim.output if writes(aim.output or "") else None)
+    if others:
+        # Beside another group, a write may be that group's, and only a commit is surely its own.
+        return aim._replace(input=topic, output="")
+    return aim._replace(input=topic, output=aim.output if writes(aim.output or "") else None)
 
 
 def _why_not_applicable(name: str, aim: Aim, deployment: Deployment, profile: Profile) -> str | None:

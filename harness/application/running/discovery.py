@@ -2,6 +2,10 @@
 
 Nothing is known at first. So the topics that it asks for in vain are created, and it is started again. Each topic that
 it reads and nobody writes gets a few records, whose ids then show where they go.
+
+A *pipeline* is a set of input topics and a set of output topics in which each input record has exactly one output with
+the same id. The id may be in the key, a header or the value. Each usual place is tried, and the one that gives the most
+pipelines is chosen.
 """
 
 import re
@@ -28,9 +32,14 @@ from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import topic_of
 
 _RECORDS, _MOST_STARTS = 20, 4
-#: How long nothing new must have happened: before the next step; before the end; before that if the input is not
-#: committed, which Kafka Streams does every 30 s; and if the application has neither read nor written.
-_STEP_S, _END_S, _COMMIT_S, _START_S = 3, 8, 35, 120
+#: How long nothing new must have happened before the next topic is created or fed.
+_STEP_S = 3
+#: The same before the watching ends.
+_END_S = 8
+#: In place of `_END_S` while the input is not committed, which Kafka Streams does every 30 s.
+_COMMIT_S = 35
+#: In place of `_END_S` while the application has neither read nor written.
+_START_S = 120
 _ID_FIELDS = ("key", "header:id", "json:id", "avro:id", "protobuf:id")
 #: The usual names of topics that a framework creates for itself, and of those for failed records.
 _INTERNAL = re.compile(r"^__|changelog|repartition")
@@ -225,9 +234,11 @@ def _pipelines(
     for sources, sinks in by_sources.items():
         wanted = Counter(one for topic in sources for one in ids[topic].elements())
         if None in wanted or len(wanted) < wanted.total():
-            continue
-        finals = tuple(topic for topic in sinks if "retr" not in topic.lower())
-        for side in dict.fromkeys([*((topic,) for topic in sinks), finals]):
+            continue  # an input has no id, or two have the same
+        # One output topic may have all ids, or several may share them. A topic for retries would repeat some.
+        without_retries = tuple(topic for topic in sinks if "retr" not in topic.lower())
+        candidates = [*((topic,) for topic in sinks), without_retries]
+        for side in dict.fromkeys(candidates):
             has_all = Counter(one for topic in side for one in ids[topic].elements()) == wanted
             if has_all and not all(map(_FOR_FAILURES.search, side)):
                 found.append(Pipeline(sources, side))

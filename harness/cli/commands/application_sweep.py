@@ -1,4 +1,13 @@
-"""`fencepost exec --sweep`: the run without faults, the sweep, and its output."""
+"""`fencepost exec --sweep`: the run without faults, the sweep, and its output.
+
+A *sweep* tests an application systematically. A first run without faults shows what the application does. From that,
+the `Planner` makes the *cases*: each is a run with one disturbance, such as one error of one request. The `Grid` holds
+the results, a *cell* for each case. Failures are grouped by their *cause*: what they have in common that one mistake
+probably explains, such as the service and the broken rule.
+
+The grid is printed, and written as an HTML page. Lines go to a `Screen`, which leaves out those of a low `Rank` if they
+do not fit.
+"""
 
 import math
 import shlex
@@ -34,7 +43,7 @@ from fencepost.histories.errors import EXIT_CODES, FencepostError
 from fencepost.histories.plurals import count
 
 #: The rows of the grid that fit on a screen: alone, beside one cause, and beside several.
-_ROWS = (15, 8, 5)
+_ROWS_ALONE, _ROWS_BESIDE_ONE, _ROWS_BESIDE_SEVERAL = 15, 8, 5
 #: The options that the command for one case leaves out.
 _OF_WHOLE_SWEEP = ("--sweep", "--case", "--jobs", "--time-limit", "--until-failure", "--resume", "--junit", "--json")
 
@@ -103,8 +112,8 @@ def _print(grid: Grid, conclusion: Conclusion, page: Path | None, verbose: bool)
     totals = f": {count(len(grid.cells), 'case')}: {grid.totals_words()}."
     several = f" The failures have {len(causes)} causes." if len(causes) > 1 else ""
     screen.heading((verdict.upper(), output.COLOURS[verdict]), totals, several)
-    findings = len(causes) or int(verdict == "unknown")
-    for line in words.grid_lines(grid.rows(), None if verbose else _ROWS[min(findings, len(_ROWS) - 1)]):
+    most_rows = None if verbose else _rows_that_fit(len(causes), verdict)
+    for line in words.grid_lines(grid.rows(), most_rows):
         screen.table_row(line, hang=4)
     pairs = f"  ({words.PAIRS})" if any(row.has_columns for row in grid.rows()) else ""
     screen.table_row(f"  {words.legend(grid.cells)}{pairs}", hang=2)
@@ -127,6 +136,12 @@ def _print(grid: Grid, conclusion: Conclusion, page: Path | None, verbose: bool)
         screen.heading("Cases are left. To continue, repeat the command with --resume.")
     guarantees.add_rule_table(screen, conclusion.claims)
     screen.show(verdict)
+
+
+def _rows_that_fit(causes: int, verdict: str) -> int:
+    if causes > 1:
+        return _ROWS_BESIDE_SEVERAL
+    return _ROWS_BESIDE_ONE if causes or verdict == "unknown" else _ROWS_ALONE
 
 
 def _add_cause(screen: Screen, cause: Cause, cells: Sequence[Cell], place: int) -> None:

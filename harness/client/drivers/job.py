@@ -1,4 +1,10 @@
-"""What the drivers share: their job, and the lines that they print. See docs/reference/driver-protocol.md."""
+"""What the drivers share: their job, and the lines that they print. See docs/reference/driver-protocol.md.
+
+A *driver* is a small program that uses the client library under test. It prints a line of JSON for each thing that it
+does, and Fencepost compares these lines with what the cluster saw. Its *job* comes in the variable FENCEPOST_JOB. That
+has its role (producer, consumer or transactional pipeline), its topics and settings, and a list of *steps* that it
+repeats. A step says which records to send, whether to commit, and how long to pause.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +37,7 @@ _TUNING = (
     "max.partition.fetch.bytes",
     "auto.commit.interval.ms",
 )
+#: The endings of the arguments whose values stay text, even if they look like numbers.
 _TEXTS = ("_id", "_rack", "_username", "_password", "file")
 
 #: Callbacks may run in a thread of the library.
@@ -102,7 +109,7 @@ def say_ended(transaction: str, is_committed: bool) -> None:
 def give_up(error: Exception) -> NoReturn:
     """End a pipeline at once, because closing its clients may block. Fencepost starts it again."""
     say("fatal_error", message=repr(error))
-    os._exit(75)
+    os._exit(75)  # EX_TEMPFAIL
 
 
 class Job:

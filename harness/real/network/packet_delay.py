@@ -23,10 +23,14 @@ from pathlib import Path
 from fencepost.harness.real.network.switch import Network, address_of, ip, node_of
 
 _DEVICE, _TUN = "late", "/dev/net/tun"
+#: Linux's TUNSETIFF, and IFF_TUN | IFF_NO_PI.
 _SET_INTERFACE, _IP_PACKETS_ONLY = 0x400454CA, 0x1001
 _MAX_BYTES = 65_536
-_SOURCE, _DESTINATION = slice(12, 16), slice(16, 20)
-_PROTOCOL, _TCP, _FLAGS, _SYN = 9, 6, 13, 0x02
+#: The places of fields in an IPv4 header.
+_PROTOCOL, _SOURCE, _DESTINATION = 9, slice(12, 16), slice(16, 20)
+#: TCP's protocol number, the place of the flags in its header, and the flag that opens a connection.
+_TCP, _FLAGS, _SYN = 6, 13, 0x02
+#: The node ids of the source and the destination.
 Link = tuple[int, int]
 
 
@@ -44,7 +48,7 @@ class _HeldLink:
         """Keep the packet if it belongs to an older connection. Return whether it was kept."""
         if packet[_PROTOCOL] != _TCP:
             return False
-        segment = packet[(packet[0] & 0x0F) * 4 :]
+        segment = packet[(packet[0] & 0x0F) * 4 :]  # skip the IP header, whose length is given in 32-bit words
         ports = segment[:4]
         if segment[_FLAGS] & _SYN:
             self.new.add(ports)
@@ -140,7 +144,7 @@ class PacketDelayer:
             ready, _, _ = select.select([self._wake, *self._devices.values()], [], [], wait_s)
             for file in ready:
                 packet = os.read(file, _MAX_BYTES)
-                if file != self._wake and packet[0] >> 4 == 4:
+                if file != self._wake and packet[0] >> 4 == 4:  # IPv4
                     self._enqueue(packet)
             while not self._released.empty():
                 for packet in self._released.get():

@@ -20,8 +20,12 @@ _NETWORK = int(IPv4Address("10.0.0.0"))
 #: The host from which Fencepost observes the others. Its links are never cut.
 OBSERVER = 0xFFFFFE
 _UNUSED_HARDWARE_ADDRESS = bytes.fromhex("0200000000ff")
-_REPLACE_NEIGHBOUR, _ASK_FOR_ANSWER_AND_REPLACE, _PERMANENT = 28, 0x1 | 0x4 | 0x100 | 0x400, 0x80
-_ERROR = 2
+# A neighbour table is changed by a message to the kernel; see rtnetlink(7).
+_REPLACE_NEIGHBOUR = 28  # RTM_NEWNEIGH
+_ASK_FOR_ANSWER_AND_REPLACE = 0x1 | 0x4 | 0x100 | 0x400  # NLM_F_REQUEST, NLM_F_ACK, NLM_F_REPLACE, NLM_F_CREATE
+_PERMANENT = 0x80  # NUD_PERMANENT
+_IP_ADDRESS, _HARDWARE_ADDRESS = 1, 2  # NDA_DST, NDA_LLADDR
+_ERROR = 2  # NLMSG_ERROR, which with the code 0 is the acknowledgement
 
 
 def why_not() -> str | None:
@@ -66,9 +70,9 @@ class Endpoint:
 
     def send_to(self, other: int, reaches: bool) -> None:
         """Make this host's packets to node `other` arrive or vanish."""
-        attributes = _attribute(1, IPv4Address(address_of(other)).packed) + _attribute(
-            2, _hardware_address(other) if reaches else _UNUSED_HARDWARE_ADDRESS
-        )
+        attributes = _attribute(_IP_ADDRESS, IPv4Address(address_of(other)).packed)
+        attributes += _attribute(_HARDWARE_ADDRESS, _hardware_address(other) if reaches else _UNUSED_HARDWARE_ADDRESS)
+        # The message is a `struct ndmsg` with its attributes, and the header a `struct nlmsghdr` of 16 bytes.
         message = struct.pack("=BxxxiHBB", socket.AF_INET, self._device, _PERMANENT, 0, 0) + attributes
         header = struct.pack("=IHHII", 16 + len(message), _REPLACE_NEIGHBOUR, _ASK_FOR_ANSWER_AND_REPLACE, 1, 0)
         with self._lock:

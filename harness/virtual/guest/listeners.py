@@ -1,4 +1,9 @@
-"""Servers outside asyncio, such as a thread for metrics. They open no port, so they wait and nobody connects."""
+"""Fakes the servers that an application starts outside asyncio, such as a thread that serves metrics.
+
+This runs inside the application's process in virtual time, where a real wait would stop the simulation. `bind` and
+`listen` only note a TCP socket, and open no port. `accept`, and a `select` that includes such a socket, wait in virtual
+time (`scheduler.block`). So the server seems to run, and nobody ever connects.
+"""
 
 import errno
 import os

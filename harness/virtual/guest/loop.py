@@ -1,5 +1,9 @@
 """The event loop: asyncio's own, with the simulation's clock and connections.
 
+This runs inside an application's process in virtual time. The *host* is Fencepost's process, which simulates the
+cluster. `scheduler.block` lets the host and the other threads run, and `scheduler.refuse` ends the process because it
+does something that cannot be simulated. A *turn* is one iteration of the loop.
+
 The seed varies what asyncio leaves open: the order of timers that are due at the same time, the order of connections
 that have data, when a thread's result arrives, and how late the loop wakes up. Callbacks of `call_soon` keep their
 order, because asyncio promises that.
@@ -29,7 +33,7 @@ _TIE_S, _RESOLUTION_S = 1e-7, 5e-7
 _MOST_WAKE_UP_US = 100
 #: Refusals in a row take longer and longer, because aiokafka connects again without a pause, which is costly to run.
 _HANDSHAKE_S, _SLOWEST_REFUSAL_S = 0.0001, 0.05
-#: The turns between two collections of each generation. Python counts allocations, which differ between processes.
+#: (generation, turns between its garbage collections). Python would count allocations, which differ between processes.
 _COLLECTIONS = ((2, 16_384), (1, 1_024), (0, 64))
 #: What the other ways to do input and output are used for.
 _UNSUPPORTED = {
@@ -86,6 +90,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         return readable
 
     def _take_turn(self) -> None:
+        """Count a turn that does not wait. Some such turns let time pass, because a busy loop would stop the clock."""
         self._busy_turns += 1
         if self._busy_turns > MOST_BUSY_TURNS:
             stack = [

@@ -1,4 +1,12 @@
-"""Runs the threads of the process one at a time, and lets the host advance the time when all of them wait."""
+"""Runs the threads of the process one at a time, and lets the host advance the time when all of them wait.
+
+This runs inside an application's process in virtual time. The *host* is Fencepost's process, which simulates the
+cluster and owns the clock.
+
+A thread waits in `block`. The scheduler then chooses one of the threads that are due, by the seed, and releases the
+lock on which that thread waits. If none is due, it sends the host WAIT with the earliest time at which one will be. The
+host answers with the new time and its messages, such as a broker's bytes or a signal.
+"""
 
 import _thread
 import contextlib
@@ -116,7 +124,7 @@ class Scheduler:
 
     def deadline_us(self, seconds: float | None) -> int | None:
         """Return the time after so many seconds, or None for no limit."""
-        return None if seconds is None else self.now_us - int(-seconds * 1_000_000 // 1)
+        return None if seconds is None else self.now_us - int(-seconds * 1_000_000 // 1)  # rounded up
 
     def sleep(self, seconds: float) -> None:
         """`time.sleep`"""
@@ -165,7 +173,8 @@ class Scheduler:
         """Choose the thread that runs next, and start it unless it is this one."""
         while not (due := self._due()):
             timed = [(one.wake_us, one.is_idle) for one in self.runners if one.wake_us is not None]
-            self._exchange(*min(timed, default=(None, True)))
+            until_us, is_idle = min(timed, default=(None, True))
+            self._exchange(until_us, is_idle)
         chosen = due[0] if len(due) == 1 else self.random.choice(due)
         if chosen is not self.current:
             self.current = chosen
@@ -173,10 +182,14 @@ class Scheduler:
         return chosen
 
     def _exchange(self, until_us: int | None, is_idle: bool) -> None:
+        """Let the host run until this time, or until it has messages. Then take its time and handle the messages."""
         if self.on_wait is not None:
             self.on_wait()
         now_us, messages = self._ask(channel.WAIT, until_us, is_idle)
-        self.now_us, self.has_sent, self._reads, self._has_waited = max(self.now_us, now_us), False, 0, True
+        self.now_us = max(self.now_us, now_us)
+        self.has_sent = False
+        self._reads = 0
+        self._has_waited = True
         for kind, *fields in messages:
             self.handlers[kind](*fields)
 

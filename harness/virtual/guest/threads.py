@@ -1,6 +1,11 @@
-"""Threads and locks whose waiting is the scheduler's. Conditions, events, queues and executors are built on them.
+"""Replaces the threads and locks of an application's process in virtual time, so that their order depends on the seed.
 
-A thread runs until it waits, and no virtual time passes meanwhile.
+Threads stay real, but the `scheduler` lets only one run at a time. It knows each as a `Runner`, which waits for its
+turn on a real lock, its *baton*. A thread runs until it waits in `scheduler.block`, and no virtual time passes
+meanwhile. Waiting on any other real lock would stop the whole process, so `Lock` takes the place of Python's.
+Conditions, events, queues and executors are built on that.
+
+`rebind` replaces an object in all imported modules, and `redirect` replaces a built-in function in place.
 """
 
 import _thread
@@ -79,7 +84,7 @@ def install() -> None:
     """Replace the locks and threads of this process."""
     private: Any = threading
     rebind({threading.Lock: Lock, _thread.allocate_lock: Lock, queue.SimpleQueue: vars(queue)["_PySimpleQueue"]})
-    private._CRLock = None
+    private._CRLock = None  # `RLock` then uses its version in Python, which is built on `Lock`
     # It is held while a worker starts.
     set_attribute(concurrent.futures.thread, "_global_shutdown_lock", Lock())
     _install_threads()

@@ -1,4 +1,14 @@
-"""How to read and write the state of each kind of object."""
+"""How to read and write the state of each kind of object.
+
+In virtual time, a test's coroutine runs in a fork, and its changes to the test's objects are copied back. For that, the
+state of an object is divided into *parts*. A part is a pair of functions that read and write some state of their
+*owner*, the object: `Items` for a sequence, `Entries` for values by key.
+
+For example, an instance of a subclass of `list` has two parts: its items, and its `ATTRIBUTES`. A set is `Entries`
+whose keys are its members. An object with a single value, such as an event, has one entry with the key "".
+
+The functions come first, then the parts, and then the tables that give each class its part.
+"""
 
 import _queue
 import ast
@@ -218,15 +228,16 @@ _EVENT = Entries(lambda event: [("", event.is_set())], lambda event, _, on: even
 
 #: Their subclasses may have attributes too.
 CONTAINERS: dict[type, Part] = {list: _LIST, deque: _LIST, bytearray: _LIST, dict: KEYS, set: MEMBERS}
-#: Their attributes are machinery.
+#: Only their contents are copied. Their attributes, such as a queue's locks, are internal.
 HOLDERS: dict[type, Part] = {
     CellType: CELL,
-    # Parts are compared by identity.
+    # Values are compared by identity, so the text of the state is interned.
     random.Random: Entries(lambda generator: [("", sys.intern(repr(generator.getstate())))], _write_random, ""),
     **dict.fromkeys((io.StringIO, io.BytesIO), _STREAM),
     **dict.fromkeys((queue.Queue, _queue.SimpleQueue, asyncio.Queue), _QUEUE),
     **dict.fromkeys((threading.Event, asyncio.Event), _EVENT),
 }
+#: No part covers the state of these four groups.
 FUTURES = (asyncio.Future, concurrent.futures.Future)
 WEAK = (weakref.WeakSet, weakref.WeakKeyDictionary, weakref.WeakValueDictionary)
 LOCKS = (asyncio.Lock, asyncio.Semaphore, threading.Semaphore, type(threading.Lock()))

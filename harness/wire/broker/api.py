@@ -1,4 +1,11 @@
-"""The declaration of a request, and its frames on the simulated network.
+"""The decorator `@api`, which declares a Kafka request that the simulated brokers serve to real clients.
+
+A declaration has the request's key, versions and handler. Its `records` say which operations the history gets: each is
+a `Sent`, a `Received` or a `Change`, whose `f` is the operation's name, as in Jepsen. Its `errors` say what a fault may
+inject.
+
+A *frame* is a decoded request or response on the simulated network. The *model* is the simulated cluster, and kio is
+the library that has Kafka's schemas.
 
 Each API has its own classes of frames, named like the model's messages. So a fault can wait for
 `received:ProduceRequest` or `sent:JoinGroupResponse` with real clients too, and the debugger shows these names.
@@ -91,8 +98,8 @@ def _always(asked: Asked, error: str) -> str:
 class Errors(NamedTuple):
     """The errors that Kafka can give a valid request, the likeliest of each class first.
 
-    before: those of a passing condition that leave nothing behind. Random schedules have only these and the next.
-    after: those of a passing condition that it can give when the request has had its effect.
+    before: those of a transient condition that leave nothing behind. Random schedules have only these and the next.
+    after: those of a transient condition that it can give when the request has had its effect.
     as_sent: returns the error that Kafka would send in place of a listed one, or None if this request cannot get it.
     abortable: those after which a client must abort its transaction, or join its group again.
     final: those against which no retry helps.
@@ -135,7 +142,9 @@ class Api:
     def versions_in(self, release: Release | None) -> range:
         """Return those of its versions that a release has; all for None."""
         last = self.versions[-1]
-        return range(self.versions[0], (last if release is None else release.last_versions.get(self.title, last)) + 1)
+        if release is not None:
+            last = release.last_versions.get(self.title, last)
+        return range(self.versions[0], last + 1)
 
 
 #: All declared requests by their keys. Importing the package `requests` fills it.

@@ -2,6 +2,13 @@
 
 The model's requests are for one partition, group or topic each. A handler asks the broker's own handlers for each part,
 and continues in a function that gets all their responses. Every handler ends with `respond`, `end` or `hang_up`.
+
+The *model* is the simulated broker. A *frame* is the decoded request, and its *session* is its connection.
+
+Faults of the protocol act here too. A `fail` fault gives a request an error, either instead of its effect or after it
+(*applied*). A `throttle` fault delays the connection's next request. A fault's `meet` notes that it has hit a request.
+A *point*, such as "producing", is a moment for which a fault can wait; the nemesis is the part that injects faults. A
+*gap* is a reason why the run cannot be VALID.
 """
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
@@ -26,7 +33,7 @@ from fencepost.nemesis.kinds.protocol import ActiveFault, Fail, Throttle
 
 K = TypeVar("K")
 
-#: point -> the point that stands for it and for another
+#: point -> a more general point that is reached with it
 _EITHER = {"producing": "working", "fetched": "working", "acknowledged": "processed", "sending-commit": "processed"}
 #: The model's requests whose handlers here need more than a `Refusal` in place of the response.
 _RESPONSES: dict[type, Callable[[str], Any]] = {
@@ -135,18 +142,20 @@ class Call:
 
         If a fault with such an error begins later, it passes this request by, and does not fail one of its parts.
         """
-        if (failure := self._failure_for(False, None)) is not None and failure.error in candidates:
+        if (failure := self._failure_for(applied=False, topic=None)) is not None and failure.error in candidates:
             return self.injected_error()
         self._ruled_out = candidates
         return None
 
     def fails_unreplicated(self, topic: str | None) -> bool:
         """Return whether a write is to get an error that Kafka sends while the followers may still lack it."""
-        failure = self._failure_for(True, topic)
+        failure = self._failure_for(applied=True, topic=topic)
         return failure is not None and failure.error in _BEFORE_REPLICATION
 
     def _failure_for(self, applied: bool, topic: str | None) -> _Failure | None:
-        for failure in [self._failure] if self._failure else self._due_failures():
+        """Return the injected error for this phase and topic. Once a request has got one, it gets no other."""
+        candidates = [self._failure] if self._failure else self._due_failures()
+        for failure in candidates:
             if failure.is_applied == applied and (topic is None or failure.cause.fault.subject in (None, topic)):
                 return failure
         return None

@@ -1,4 +1,10 @@
-"""Records the requests of real clients in the history. Each request declares its operations; see `api`.
+"""Records the requests of real clients in the history, as Jepsen's operations: an invocation and a completion.
+
+Each kind of request declares its operations, in `frame.api.records`. There are three kinds:
+
+- `Sent`, such as a write. It is invoked when the request leaves the application's host, and completed by the response.
+- `Received`, a read. Both events are recorded when the response arrives at that host.
+- `Change`, such as the creation of a topic. Both events are recorded at the broker.
 
 The operations at the application's host are `APPLICATION_OPERATIONS`. `producer` is [id, epoch], and in `app-produce`
 [id, epoch, base sequence]; it is None without idempotence. A batch has a new name in each attempt, and the log keeps
@@ -39,6 +45,14 @@ class _Operation(NamedTuple):
     process: int
 
 
+class _Unanswered(NamedTuple):
+    """A `Sent` operation that waits for the response to its request."""
+
+    operation: _Operation
+    request: RequestFrame
+    complete: Callable[[Values, Values], Outcome]
+
+
 class Operations:
     """The open operations of all connections and brokers.
 
@@ -49,10 +63,11 @@ class Operations:
     def __init__(self, simulation: Simulation, context: SharedContext, instances: int) -> None:
         self._simulation = simulation
         self._context = context
+        #: By instance: its process ids without an open operation, and its highest process id so far.
         self._idle: list[list[int]] = [[] for _ in range(instances)]
         self._last = list(range(instances))
-        #: connection -> its open operations, each with its request and the function that completes it
-        self._sent: dict[Session, deque[tuple[_Operation, RequestFrame, Callable[[Values, Values], Outcome]]]] = {}
+        #: connection -> its open operations, the oldest first
+        self._sent: dict[Session, deque[_Unanswered]] = {}
         #: process -> its change, and the kind of that
         self._changes: dict[int, tuple[_Operation, str]] = {}
 
@@ -65,7 +80,8 @@ class Operations:
                     if sent.complete is None or frame.message.get("acks") == 0:
                         self._complete(operation, sent.complete(operation.value, {}) if sent.complete else Outcome(OK))
                     else:
-                        self._sent.setdefault(frame.session, deque()).append((operation, frame, sent.complete))
+                        unanswered = _Unanswered(operation, frame, sent.complete)
+                        self._sent.setdefault(frame.session, deque()).append(unanswered)
 
     def on_response(self, response: ResponseFrame) -> None:
         """Record a response that has reached its host."""
@@ -75,7 +91,7 @@ class Operations:
                 for described in read.describe(frame.message, response.values):
                     self._complete(self._invoke_for(frame, read.f, described), Outcome(OK))
         opened = self._sent.get(frame.session)
-        while opened and opened[0][1] is frame:
+        while opened and opened[0].request is frame:
             operation, _, complete = opened.popleft()
             self._complete(operation, complete(operation.value, response.values))
 

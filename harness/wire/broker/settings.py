@@ -1,4 +1,12 @@
-"""The settings of topics, groups and brokers as a broker knows them: each value, and where it comes from (KIP-226)."""
+"""The settings of topics, groups and brokers as a broker knows them: each value, and where it comes from (KIP-226).
+
+The first of these that is set wins: the topic's or the group's *own* value, this broker's dynamic value, the cluster's
+dynamic value, the broker's static value, and the default. For example, a topic without `retention.ms` inherits the
+broker's `log.retention.ms`, or else `log.retention.minutes`, or else `log.retention.hours`.
+
+A *call* is one request at a simulated broker, and `call.image` is that broker's metadata. `definitions` has the
+settings that a release of Kafka knows for a *scope*: "topic", "group" or "broker".
+"""
 
 from collections.abc import Mapping
 from enum import IntEnum

@@ -1,5 +1,9 @@
 """DescribeConfigs (32), AlterConfigs (33) and IncrementalAlterConfigs (44), for topics, brokers and groups.
 
+A *call* is one request at a simulated broker, and `call.image` is that broker's metadata. Changes go to the model of
+the cluster as admin requests. A `Refusal` is an error that the handler gives by itself; `Refusal(None)` is a success. A
+*scope* is "topic", "broker" or "group". The *own* settings of a resource are those that override the defaults.
+
 Every valid setting is stored, and the result names those without an effect (`unused_settings`). The settings of one
 resource are validated together and then changed one by one, where Kafka changes them in one record batch. Those of a
 group count on all brokers at once.
@@ -95,7 +99,11 @@ def described_configs(call: Call, scope: str, own: Mapping[str, str], with_synon
 def _own_configs(call: Call, resource_type: str, name: str) -> dict[str, str]:
     if resource_type == "group":
         return call.context.group_settings.get(name, {})
-    return {key[2]: value for key, value in call.image.configs.items() if key[:2] == (resource_type, name)}
+    return {
+        setting: value
+        for (kind, resource, setting), value in call.image.configs.items()
+        if (kind, resource) == (resource_type, name)
+    }
 
 
 def _resource_error(call: Call, resource: Message, operation: str) -> Refusal | None:
@@ -245,7 +253,9 @@ def _changes(call: Call, resource: Message) -> dict[str, str | None] | Refusal:
         changes[name] = value.strip()
         if scope == "broker" and (refusal := _broker_config_error(call, name, value.strip())):
             return refusal
-    return changes if scope == "broker" else settings_error(call, scope, _after(own, changes)) or changes
+    if scope == "broker":
+        return changes
+    return settings_error(call, scope, _after(own, changes)) or changes
 
 
 def _items(text: str) -> list[str]:

@@ -62,9 +62,15 @@ def handle(call: Call) -> None:
 
 def _offset(call: Call, partition: Named, wanted: Message) -> Values:
     time = wanted.timestamp
+    if time >= 0:
+        model_time = call.context.log_time_us(time)
+    elif time < MAX_TIMESTAMP:  # one of the special timestamps of tiered storage
+        model_time = EARLIEST
+    else:
+        model_time = time
     request = ListOffsetsRequest(
         *partition.key,
-        call.context.log_time_us(time) if time >= 0 else EARLIEST if time < MAX_TIMESTAMP else time,
+        model_time,
         max(-1, wanted.get("current_leader_epoch", -1)),
         call.principal,
         bool(call.request.get("isolation_level")),
@@ -76,6 +82,7 @@ def _offset(call: Call, partition: Named, wanted: Message) -> Values:
         return {"error_code": response.error}
     if response.batch is None:
         return {"offset": response.offset, "leader_epoch": response.leader_epoch}
+    # The model has found only the batch. Find the first record in it that reaches the time.
     data = encoded_batch(call, response.batch)
     header = batches.read_header(data)
     time_ms = header.max_timestamp_ms if time == MAX_TIMESTAMP else time

@@ -1,4 +1,13 @@
-"""Produce (0). Source: KafkaApis.handleProduceRequest, UnifiedLog.analyzeAndValidateRecords, LogValidator."""
+"""Produce (0). Source: KafkaApis.handleProduceRequest, UnifiedLog.analyzeAndValidateRecords, LogValidator.
+
+A *call* is one request at a simulated broker. `handle` validates each partition's batch as Kafka does. A valid batch
+goes to the model of the broker, which appends and replicates it. An invalid one gets a `Refusal`, an error that needs
+no model. `_respond` joins both kinds of result into one response.
+
+The history gets an operation `app-produce` for each batch: `_batches` gives its invocation, and `_outcome` its
+completion. The response field `_outcomes` serves only that, and is not sent. `_ERRORS` lists the errors that a fault
+may inject. A *point*, such as "acknowledged", is a moment for which a fault can wait.
+"""
 
 from collections.abc import Iterator
 from typing import Any
@@ -67,6 +76,7 @@ def _batches(request: Message, context: SharedContext) -> Iterator[Described]:
         for partition in topic.partition_data:
             partition.batch = f"b{len(context.batches)}"
             data = context.batches[partition.batch] = partition.records or b""
+            # A batch that is too short is recorded too. The padding makes its missing fields -1.
             header = batches.read_header(data.ljust(batches.HEADER_BYTES, b"\xff"))
             producer = [header.producer_id, header.producer_epoch, header.base_sequence]
             value = {
@@ -89,6 +99,7 @@ def _outcome(value: Values, response: Values) -> Outcome:
 
 
 def _as_sent(asked: Asked, error: str) -> str | None:
+    """Return the error that Kafka would send this request in place of an injected one, or None if it cannot occur."""
     request, version = asked.request, asked.version
     if asked.is_applied or error == errors.NOT_ENOUGH_REPLICAS:  # only acks=all waits for the followers
         return error if request.acks == -1 else None

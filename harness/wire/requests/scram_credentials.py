@@ -1,7 +1,10 @@
 """DescribeUserScramCredentials (50) and AlterUserScramCredentials (51), of KIP-554.
 
-A change counts on all brokers once the controller has confirmed it. The vault has the salt and the key, and has put its
-serial number for them in place of the salt.
+A *call* is one request at a simulated broker, and a `Refusal` is an error that the handler gives by itself. A change
+goes to the model of the cluster as an admin request, and counts on all brokers once the controller has confirmed it.
+
+No secret gets here, because requests are recorded for a replay. The *vault* has taken the salt and the salted password
+out of the request, keeps them under a serial number, and has put that number in place of the salt.
 """
 
 from collections import Counter
@@ -91,5 +94,6 @@ def _respond_alter(call: Call, responses: dict[str, Any], changes: dict[str, Mes
         if responses[user].error is None:
             key, stored = (user, _MECHANISMS[change.mechanism]), _stored(change)
             call.context.credentials.pop(key, None)
-            call.context.credentials.update({key: stored} if stored else {})
+            if stored is not None:
+                call.context.credentials[key] = stored
     call.respond(results=[{"user": user, **error_values(response)} for user, response in responses.items()])

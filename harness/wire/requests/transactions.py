@@ -1,5 +1,10 @@
 """InitProducerId (22), AddPartitionsToTxn (24), AddOffsetsToTxn (25), EndTxn (26) and TxnOffsetCommit (28).
 
+A *call* is one request at a simulated broker. Each handler translates it for the model of the broker, and `call.ask`
+passes the model's response to a `_respond` function. In `@api`, `records` lists the operations that the history gets.
+`errors` lists those that a fault may inject: transient ones `before` or `after` the request's effect, those that force
+an abort, and `final` ones. A *point*, such as "ending-transaction", is a moment for which a fault can wait.
+
 The model uses the errors of the newest versions. Old versions get the errors that their clients know.
 """
 
@@ -44,7 +49,10 @@ _TRANSACTION_2_VERSION = 5
 
 
 def _as_sent(asked: Asked, error: str) -> str | None:
-    """A producer without a transactional id has no coordinator. A broker may have run out of producer ids."""
+    """Return the error that Kafka would send this request in place of an injected one, or None if it cannot occur.
+
+    A producer without a transactional id has no coordinator. A broker may have run out of producer ids.
+    """
     if asked.request.get("transactional_id", "") is not None:
         return error
     if error in TRANSACTION_DENIED:
@@ -74,7 +82,10 @@ def _producer(request: Message) -> tuple[str, int, int]:
 
 def _outcome(_: Values, response: Values) -> Outcome:
     error = response["error_code"]
-    return Outcome(OK if error is None else FAIL if error in FENCED else INFO, error)
+    if error is None:
+        return Outcome(OK)
+    had_no_effect = error in FENCED
+    return Outcome(FAIL if had_no_effect else INFO, error)
 
 
 def _inits(request: Message, _: SharedContext) -> Iterator[Described]:

@@ -61,6 +61,7 @@ class _Stream:
 
     held: the start of a frame that cannot be judged yet.
     passing: how many bytes of a harmless frame are yet to come.
+    is_cut: it has sent a frame that no broker would take, so all further bytes are dropped.
     is_bare: after SaslHandshake version 0, frames are tokens until the login has ended.
     answer: the server's token for the last one of the client.
     """
@@ -205,6 +206,7 @@ class Vault:
 
 
 def _cut(stream: _Stream, last: bytes) -> bytes:
+    """Drop the rest of the stream, and return `last`, the final bytes that are recorded of it."""
     stream.is_cut = True
     stream.held.clear()
     return last
@@ -212,4 +214,5 @@ def _cut(stream: _Stream, last: bytes) -> bytes:
 
 def _without_body(header: Header) -> bytes:
     """Return a frame that a broker refuses for its key, its version or its missing body."""
-    return struct.pack(">ihhih", 10, header.api_key, header.version, 0, -1)
+    length, correlation_id, no_client_id = 10, 0, -1
+    return struct.pack(">ihhih", length, header.api_key, header.version, correlation_id, no_client_id)

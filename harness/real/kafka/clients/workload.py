@@ -2,6 +2,11 @@
 
 The simulation finds rare races with few operations; real servers need more. So every client also writes, polls and
 commits at a steady rate. Those writes vary in size, and each client has its own compression.
+
+An operation is a dict: `f` names it, and `client` runs it at `at_us`. It is skipped if it cannot begin by `latest_us`.
+With `insist`, it is repeated until it succeeds or is refused for good. In `Phases`, the faults last from `faults_us` to
+`heal_us`, and the final reads begin at `final_us`. Between them, *tests of a service* check that the cluster works
+again.
 """
 
 import itertools
