@@ -109,6 +109,8 @@ _RETRY = (
     Field("retry", FLAG, "Repeat the request until the controller decides or the client times out."),
     Field("repeat_until_us", time_from(0), "Start again after a timeout, until this time."),
 )
+#: Generated workloads try to create a topic with an illegal name, and then read it.
+_ANY_TOPIC_KEY = Field("key", text("a name"), "The topic.")
 _TOPIC_KEY = _TOPIC._replace(name="key")
 _PARTITION_KEY = Field("key", values.PARTITION_NAME, "The partition.")
 _NODE_KEY = Field("key", values.NODE_ID, "The node.")
@@ -237,7 +239,7 @@ KINDS: dict[str, OperationKind] = {
     "create-topic": OperationKind(
         "Create a topic.",
         (
-            Field("key", text("a name"), "The topic."),
+            _ANY_TOPIC_KEY,
             Field("partitions", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
             Field("replication_factor", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
             Field("configs", values.CONFIGS, "The topic's settings."),
@@ -259,7 +261,7 @@ KINDS: dict[str, OperationKind] = {
     "alter-config": OperationKind(
         "Change a topic's setting.", (_TOPIC_KEY, Field("name", values.TOPIC_PROPERTY, "The setting."), _VALUE), _RETRY
     ),
-    "describe-config": OperationKind("Read a topic's settings.", (_TOPIC_KEY,)),
+    "describe-config": OperationKind("Read a topic's settings.", (_ANY_TOPIC_KEY,)),
     "alter-client": OperationKind(
         "Change a quota or a SCRAM credential.",
         (_ENTITY_KEY, Field("name", one_of(*QUOTAS, *SCRAM_MECHANISMS), "The quota or mechanism."), _VALUE),

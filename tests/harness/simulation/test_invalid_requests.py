@@ -108,3 +108,11 @@ def test_a_cluster_without_validation_is_detected(monkeypatch: pytest.MonkeyPatc
     monkeypatch.undo()
     monkeypatch.setattr(ReplicationControl, "assignment_error", lambda *_: None)
     assert "InvalidRequestRefused" in broken()
+
+
+def test_a_spec_that_reads_a_topic_with_an_illegal_name_can_be_run_again() -> None:
+    """Branches and replays start from the complete spec, with the generated workload."""
+    creation = {"at_us": 1_000_000, "client": 0, "f": "create-topic", "key": "not/a/topic", **TOPIC}
+    read = {"at_us": 1_100_000, "client": 0, "f": "describe-config", "key": "not/a/topic"}
+    result = run(RunSpec(0, duration_us=2_000_000, workload=[creation, read], faults=[]))
+    assert [event.type for event in result.events if event.f == "describe-config"] == ["invoke", "fail"]
