@@ -141,7 +141,9 @@ class Pool:
             try:
                 value, error, is_part = worker.connection.recv()
             except (EOFError, OSError):
-                yield self._handle_death(worker)
+                death = self._handle_death(worker)
+                if worker.busy:  # An idle worker's last item already has its result.
+                    yield death
                 continue
             self._deaths_in_a_row = 0
             worker.busy = is_part

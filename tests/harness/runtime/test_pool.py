@@ -1,9 +1,11 @@
 """The worker pool: results, intermediate results, errors and worker deaths."""
 
+import multiprocessing
+
 import number_tasks
 import pytest
 
-from fencepost.harness.runtime.pool import Pool
+from fencepost.harness.runtime.pool import NotYet, Pool
 from fencepost.histories.errors import FencepostError, InputError
 
 
@@ -36,6 +38,21 @@ def test_a_worker_death_is_reported_and_the_others_continue():
     found = outcomes(pool, [1, 13, 2, 17, 3])
     assert found == {1: 1, 13: "killed by SIGKILL", 2: 4, 17: "exit code 3", 3: 9}
     assert pool.deaths == 2
+
+
+def test_the_death_of_an_idle_worker_does_not_repeat_its_last_item():
+    others = set(multiprocessing.active_children())
+
+    def items():
+        yield 2
+        [idle] = set(multiprocessing.active_children()) - others
+        idle.kill()
+        yield NotYet()
+        yield 3
+
+    pool = Pool(1, number_tasks.square)
+    assert [(one.item, one.value) for one in pool.run(items())] == [(2, 4), (3, 9)]
+    assert pool.deaths == 1
 
 
 def test_a_fencepost_error_is_returned():
