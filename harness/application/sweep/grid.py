@@ -102,8 +102,9 @@ class Grid:
                 series.add(outcome.verdict, outcome.gaps, outcome.claims, cell.case.name)
         if self.stopped is not None:
             whole.leave_open(Gap(GapKind.UNFINISHED, f"{self.stopped} after {count(len(self.outcomes), 'case')}"))
-        for cell in [one for one in self.having(State.NOT_REACHED) if one.case.is_required][:1]:
-            whole.leave_open(Gap(GapKind.FAULT_MISSED, f"{cell.case.name} was not reached: {cell.reason}"))
+        missed = next((one for one in self.having(State.NOT_REACHED) if one.case.is_required), None)
+        if missed is not None:
+            whole.leave_open(Gap(GapKind.FAULT_MISSED, f"{missed.case.name} was not reached: {missed.reason}"))
         return series.conclude([whole])
 
 
