@@ -145,6 +145,8 @@ class Subject:
         }
         named = [violation.get("node"), *details.nodes, *(one.node for one in self.evidence)]
         named += map(broker_of, self.evidence)
+        if "details" not in violation:  # An earlier version stored it, and named the sender only in the message.
+            named += [one.from_ for one in self.evidence if isinstance(one, ev.RequestAccepted) and one.value]
         self.nodes = {node for node in named if node is not None}
         self.replicas = {one.node for key in self.partitions for one in past.all(ev.LogOpened, key=key)}
         self._session_owners = past.session_owners
