@@ -264,12 +264,14 @@ class Leader:
                 return
             self._commit(first)
 
+    def _rests_on_own_copy(self, outstanding: _Outstanding) -> bool:
+        """Return whether a commit counts the leader's log. It does not ask `is_quorum`, whose mistakes it must show."""
+        is_minority = 2 * len(outstanding.acknowledged) <= len(self.peer.ensemble)
+        return is_minority or self.peer.node.node_id in outstanding.acknowledged
+
     def _commit(self, outstanding: _Outstanding) -> None:
         zxid = outstanding.transaction.zxid
-        # Without a majority of acknowledgements, the commit rests on the leader's own copy.
-        is_minority = 2 * len(outstanding.acknowledged) <= len(self.peer.ensemble)
-        counts_itself = is_minority or self.peer.node.node_id in outstanding.acknowledged
-        if counts_itself and zxid > self.peer.storage.synced_zxid:
+        if self._rests_on_own_copy(outstanding) and zxid > self.peer.storage.synced_zxid:
             self.peer.node.observe_promise("zxid", zxid, self.peer.storage.synced_zxid)
         del self._outstanding[zxid]
         for handler in self._handlers.values():

@@ -52,8 +52,7 @@ def churn(context: Context) -> list[Fault]:
         for delay in delays:
             faults += sometimes(delay, 1, 2)(_earlier(beat, beat_us))
     # A failed broker is out for a whole session timeout, which would end the churn. A quorum's member returns at once.
-    is_quorum = context.group.peers == context.group.upstream
-    for beat in beats[1:] if is_quorum else beats[-1:]:
+    for beat in beats[1:] if context.group.is_quorum else beats[-1:]:
         faults += sometimes(failure, 1, 2)(_earlier(beat, beat_us))
     return [replace(fault, duration_us=min(fault.duration_us, _LONGEST_BEATS * beat_us)) for fault in faults]
 

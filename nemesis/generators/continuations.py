@@ -206,7 +206,7 @@ def _replace_node(context: Context, trigger: Trigger | None, target: Target) -> 
     """Restart a node, end its session, or keep it silent until it has lost its role. Or let an operator replace it."""
     if context.group.has_operator and context.rng.chance(1, 4):
         return hand_over_at(context, trigger)
-    if context.timing.side == "zk" and context.group.upstream != context.group.peers and context.rng.chance(1, 4):
+    if context.timing.side == "zk" and not context.group.is_quorum and context.rng.chance(1, 4):
         return [fault_of(context, "expire-session", trigger, target, 0)]
     # A receiver that crashes never reads what was sent to it.
     effects = (SILENCE,) if target == PEER else context.rng.weighted((((CRASH,), 3), ((SILENCE,), 2)))

@@ -85,6 +85,11 @@ class Group:
     loading: tuple[str, ...] = ()
 
     @property
+    def is_quorum(self) -> bool:
+        """Whether it stores the metadata itself, and so depends on no other nodes."""
+        return self.peers == self.upstream
+
+    @property
     def has_operator(self) -> bool:
         """Whether an operator can move the leadership."""
         return "delete-controller" in self.requests or "elect-leader" in self.requests

@@ -5,6 +5,9 @@ other rule notices that, unless broker 2 lacks a committed record just then.
 
 *ElectionIsClean.* Kafka also elects an eligible leader replica, the last known leader if there is no other candidate
 (KIP-966), and a replica whose entry into the ISR completes a reassignment.
+
+*ElectionIsClean.* A request without an answer allows every later unclean election of its partition. The setting still
+allows a partition's first change after it is switched off. A change that skips or lowers an epoch is not checked.
 """
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -85,7 +88,8 @@ class Elections(BaseChecker):
     def _is_joining(self, key: str, before: PartitionMetadata, election: Election) -> bool:
         """Whether the old leader had just proposed the new one for the ISR. One record can make both changes."""
         proposals = self.state.timeline.earlier(election.event, ev.IsrProposed, key=key)
-        return any(one.partition_epoch == before.partition_epoch and election.leader in one.isr for one in proposals)
+        state = before.topic_id, before.partition_epoch
+        return any((one.topic_id, one.partition_epoch) == state and election.leader in one.isr for one in proposals)
 
 
 def _is_election(before: PartitionMetadata, after: PartitionMetadata) -> bool:

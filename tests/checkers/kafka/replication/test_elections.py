@@ -2,7 +2,7 @@
 
 import pytest
 from checked_history import broken_rules
-from partition_history import KEY, TOPIC, PartitionHistory
+from partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.replication.elections import Elections
 from fencepost.histories.event import FAIL, INFO, OK
@@ -56,10 +56,12 @@ def test_the_setting_covers_only_the_first_change_after_it_is_switched_off():
     assert after_electing(history, 1) == BROKEN
 
 
-@pytest.mark.parametrize(("partition_epoch", "broken"), [(1, []), (0, BROKEN)])
-def test_a_replica_may_be_elected_as_it_joins_the_isr(partition_epoch, broken):
+@pytest.mark.parametrize(
+    ("topic_id", "partition_epoch", "broken"), [(TOPIC_ID, 1, []), (TOPIC_ID, 0, BROKEN), ("deleted", 1, BROKEN)]
+)
+def test_a_replica_may_be_elected_as_it_joins_the_isr(topic_id, partition_epoch, broken):
     history = PartitionHistory(isr=(1,))
     history.commit(history.change(removing_replicas=[1, 3]))
-    proposal = {"isr": [1, 2], "maximal": [1, 2]}
+    proposal = {"topic_id": topic_id, "isr": [1, 2], "maximal": [1, 2]}
     history.about("isr-proposed", 1, proposal, leader_epoch=0, partition_epoch=partition_epoch)
     assert after_electing(history, 2) == broken
