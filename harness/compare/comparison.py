@@ -145,8 +145,13 @@ def _items(config: ComparisonConfig) -> Iterator[WorkItem]:
 
 def measure(item: WorkItem) -> list[Measured]:
     """Run the measurements of one cluster, and report each one as soon as it is done."""
-    measured: list[Measured] = run_in_fork(_measure_all, item) if CAN_FORK else _measure_all(item)
-    return measured
+    if CAN_FORK:
+        measured: list[Measured] = run_in_fork(_measure_all, item)
+        return measured
+    try:
+        return _measure_all(item)
+    finally:
+        gc.enable()
 
 
 def _measure_all(item: WorkItem) -> list[Measured]:
@@ -174,8 +179,6 @@ def _measure_all(item: WorkItem) -> list[Measured]:
                 benchmark = _idle_benchmark(item)
         measured.append(Measured(what, item.mode, item.partitions, tuple(figures)))
         report(measured[-1])
-    if not CAN_FORK:
-        gc.enable()
     return measured
 
 

@@ -38,7 +38,7 @@ class DaskProcesses:
                 self._start(
                     "worker",
                     [self.address, "--nthreads", "1", "--no-dashboard", *(options or ["--no-nanny"])],
-                    {"PYTHONPATH": _SUPPORT, **environment},
+                    {"PYTHONPATH": os.pathsep.join(filter(None, [_SUPPORT, os.getenv("PYTHONPATH")])), **environment},
                 )
             )
         with Client(self.address, set_as_default=False) as client:
