@@ -1,4 +1,9 @@
-"""The brokers, partitions and groups of a live cluster, as JSON data. InputError means: not known at the moment."""
+"""Describes the brokers, partitions and consumer groups of a running simulated cluster, as JSON data.
+
+These are the answers to the GET requests of the control port, the HTTP server through which a test watches the cluster.
+They are read straight from the memory of the simulated nodes (`execution.cluster`), without Kafka requests. InputError
+means that the answer is not known at the moment, as during an election.
+"""
 
 from typing import Any
 
@@ -21,9 +26,10 @@ def _state(execution: WireExecution) -> ClusterState:
 def brokers_of(execution: WireExecution) -> dict[str, Any]:
     """Return the `controller`, and the `brokers`, each with `id` and `state` (`up`, `paused` or `down`)."""
     nodes = map(execution.cluster.node, execution.cluster.brokers)
-    brokers = [
-        {"id": one.node_id, "state": "paused" if one.paused else "up" if one.running else "down"} for one in nodes
-    ]
+    brokers = []
+    for node in nodes:
+        state = "up" if node.running else "down"
+        brokers.append({"id": node.node_id, "state": "paused" if node.paused else state})
     return {"controller": _state(execution).controller, "brokers": brokers}
 
 
@@ -57,10 +63,12 @@ def groups_of(execution: WireExecution) -> dict[str, Any]:
     for name in partitions:
         topic, index = split_partition(name)
         if topic == OFFSETS_TOPIC:
+            # The leader of each partition of __consumer_offsets coordinates the groups that are stored in it.
             leader = execution.view.newest_leader(name)
             coordinator = None if leader is None else cluster.running_brokers()[leader].coordinator
             if coordinator is None or coordinator.list_groups().error is not None:
                 raise InputError(f"{name} has no coordinator at the moment")
+            # A shard is the coordinator's state for one such partition. A broker may have several.
             for shard, group in coordinator.served():
                 if shard.index == int(index):
                     groups[group.group_id] = _group(execution, shard, group, partitions)
@@ -68,6 +76,7 @@ def groups_of(execution: WireExecution) -> dict[str, Any]:
 
 
 def _group(execution: WireExecution, shard: GroupPartition, group: AnyGroup, partitions: list[str]) -> dict[str, Any]:
+    # `stable` has the committed offsets by (group id, partition), without those of open transactions.
     committed = {partition_name(key[1]): one.offset for key, one in shard.stable.items() if key[0] == group.group_id}
     subscribed = {topic for member in group.members.values() for topic in member.topics}
     positions = {

@@ -1,4 +1,8 @@
-"""The console of `fencepost cluster`: it shows leaders and ISRs, and takes faults as they are typed."""
+"""The console of `fencepost cluster`: it shows leaders and ISRs, and takes faults as they are typed.
+
+That command runs a simulated Kafka cluster for the user's own clients. `converse` reads the lines, and `obey` carries
+each out. A scenario is a predefined group of faults that waits for something a client does, such as a commit.
+"""
 
 import os
 import select
@@ -108,7 +112,9 @@ def _converse_in_pipe(cluster: LiveCluster, say: Callable[..., None]) -> None:
     """Print each line of the status that changes. At the end of the input, the cluster keeps running."""
     # A job in the background would be stopped if it read its terminal.
     is_readable = not sys.stdin.isatty() or os.tcgetpgrp(0) == os.getpgrp()
-    inputs, unread, shown = [0] if is_readable else [], b"", list[str]()
+    inputs = [0] if is_readable else []  # the file descriptor of stdin, until it ends
+    unread = b""  # the start of an unfinished line
+    shown: list[str] = []
     while cluster.server.error is None:
         lines = status(cluster, 10 * _MOST_SHOWN)
         if changed := [line for line in lines if line not in shown]:

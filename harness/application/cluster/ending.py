@@ -1,7 +1,11 @@
-"""Ends an application's run on a `LiveCluster`, and notes how it went.
+"""The last steps of a test of a user's application against the simulated Kafka cluster, before its history is checked.
 
-The notes go into the run's `Course`, which has what the history does not show: exit codes, last lines of output, and
-gaps, the reasons against VALID. The checkers read it afterwards. A supervisor runs the processes of one command.
+The history has only what the cluster saw. These functions stop the application, and write the rest into the run's
+`Course`, a record that the checkers also get: exit codes, the last lines of output, and gaps. A `Gap` is a reason why
+the run proves too little, and turns VALID into UNKNOWN.
+
+`server` connects real sockets to the simulation, which is the `execution`. It runs in another thread, so
+`server.locked()` holds it still. A `Supervisor` owns the processes of one of the application's programs (a service).
 
 A verdict can also be asked for while the run goes on. Then a copy is ended: `as_if_stopped` copies the course, and
 `Snapshot` the simulation.
@@ -25,16 +29,19 @@ from fencepost.harness.wire.execution import WireExecution
 
 def stop_processes(server: ClusterServer, course: Course, supervisors: Sequence[Supervisor]) -> None:
     """Stop the application's processes, and note how they ended."""
-    if not supervisors:
+    if not supervisors:  # the test runs its own clients
         return
     with server.locked() as execution:
         course.ended_us = execution.cluster.now_us
+        # Keep the request counts from before the shutdown, and search them for signs of known bugs in client libraries.
         course.requests = dict(execution.census.tallies)
         course.suspects = suspects_in(course.requests, execution.recorder.events, course.ended_us)
     course.was_stopped = not all(supervisor.has_ended for supervisor in supervisors)
+    # If the processes were short of CPU, a lack of progress is not held against the application.
     course.environment_gap = load.why_processes_were_late(supervisors) or course.environment_gap
     with contextlib.ExitStack() as closing:  # it closes all, even if one raises
         for supervisor in supervisors:
+            # `close` takes stack dumps of these stalled instances. `supervisor.waits` then says where they hung.
             supervisor.stuck = course.stuck
             closing.callback(supervisor.close)
     # The last lines are shown, so they should be those of the service that has failed or stalled.
@@ -49,6 +56,7 @@ def stop_processes(server: ClusterServer, course: Course, supervisors: Sequence[
 def note_processes(course: Course, supervisor: Supervisor) -> None:
     """Note the failures, signals, exits and restarts of one command's processes."""
     course.note_failures(supervisor.failures)
+    # For each kill or pause: whether its signal really reached the Kafka client.
     course.signalled = [*(course.signalled or ()), *supervisor.signalled()]
     course.exits += supervisor.exits
     course.restarts += supervisor.restarts
@@ -62,7 +70,9 @@ def note_if_not_connected(server: ClusterServer, course: Course, has_processes: 
     absence = why_not_connected(server.execution, course, has_processes)
     if absence is not None:
         course.gaps.append(Gap(GapKind.NOT_CHECKED, absence.words))
+        # The summary then shows this sentence in place of the gaps that only follow from it.
         course.not_connected = absence.words if has_processes or course.failures else None
+        # The sentence already says why these connections were refused, so no note needs to repeat it.
         course.quoted_refusals = list(absence.quoted)
 
 
@@ -75,19 +85,27 @@ def note_if_cluster_was_late(server: ClusterServer, course: Course) -> None:
 
 
 def as_if_stopped(course: Course, now_us: int) -> Course:
-    """Return a copy in which the application is stopped now. It lacks the expectations that need the real end."""
+    """Return a copy of the course in which the application is stopped now.
+
+    Its work is unfinished, so the copy drops three demands: an output for each line of `--input-ids`, the same output
+    as a run without faults (the baseline), and consumers at the end of their partitions.
+    """
     stopped = replace(course, input_ids=None, baseline=None, must_catch_up=False, ended_us=now_us, was_stopped=True)
     return copy.deepcopy(stopped)
 
 
 class Snapshot:
-    """What is needed to repeat a running simulation up to now. Take it under the server's lock."""
+    """What is needed to repeat a running simulation up to now. Take it under the server's lock.
+
+    The simulation is deterministic, so replaying the recording of its inputs gives a copy of it.
+    """
 
     def __init__(self, running: WireExecution) -> None:
         self._recording = running.recording
         self._schemas = running.schemas
         self._now_us = running.cluster.now_us
-        # These arise at the sockets, which a replay does not have.
+        # These arise at the sockets, which a replay does not have: the server's own reasons against VALID, why it
+        # closed connections, and why clients failed at TLS or SASL.
         self._gaps = running.context.gaps.copy()
         self._refused = running.context.refused.copy()
         self._shut_out = running.context.shut_out.copy()

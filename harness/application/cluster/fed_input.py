@@ -53,7 +53,7 @@ def prepared(feed: Feed, deployment: Deployment, registry: Registry, variables: 
     """
     with inside(f"feed.{feed.topic}"):
         if feed.command is not None:
-            feed = replace(feed, samples=_printed(feed, variables, deployment.timeout_us / 1_000_000))
+            feed = replace(feed, samples=_samples_from_command(feed, variables, deployment.timeout_us / 1_000_000))
         schemas = [one for one in deployment.schemas if one.topic == feed.topic and feed.endpoint is None]
         encoders = {one.part: registry.encoder(one) for one in schemas}
         feed = replace(feed, encoders=encoders, id_place=_id_place(feed, deployment.expected))
@@ -117,22 +117,27 @@ def _sample(feed: Feed, record_id: int, time_ms: int) -> Sample:
 
 
 def _id_place(feed: Feed, expected: Expectations) -> IdPlace | None:
-    """Return where the samples have the id by which a pipeline follows them, if one does."""
+    """Return where a sample has the id that must be renewed when it repeats, or None if nothing is to be renewed.
+
+    A pipeline is a check that matches the records of input and output topics by their ids. If a template builds the id
+    from fields of the sample, as in `${.order.id}`, the last of those fields is renewed.
+    """
     if feed.endpoint is not None:
         template = feed.endpoint.id if isinstance(feed.endpoint.id, Template) else None
     elif expected.needs_baseline or not any(feed.topic in one.inputs for one in expected.pipelines):
-        return None
+        return None  # no check follows the ids of this topic
     else:
         place = read_place(expected.topic_keys.get(feed.topic, expected.key))
         if place.part == "value":
             return place
         template = feed.key if place.part == "key" else dict(feed.headers).get(place.name)
         if template is None or not template.fields:
+            # The id is the sample's own key or header. That can be renewed as a whole, but not a field inside it.
             return place if place.format is None or place.name == "." else None
     return IdPlace("value", Format.JSON, template.fields[-1]) if template and template.fields else None
 
 
-def _printed(feed: Feed, variables: Mapping[str, str], limit_s: float) -> tuple[Sample, ...]:
+def _samples_from_command(feed: Feed, variables: Mapping[str, str], limit_s: float) -> tuple[Sample, ...]:
     assert feed.command is not None
     finished = feed.command.run(
         placeholders_in(variables),

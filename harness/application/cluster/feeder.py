@@ -46,9 +46,12 @@ class Feeder:
     def __init__(
         self, server: ClusterServer, feeds: Sequence[Feed], duration_us: int | None, is_amount_fixed: bool = False
     ) -> None:
-        self._server, self._feeds, self._end_us = server, feeds, duration_us
-        self._is_steered, self._is_amount_fixed = duration_us is None, is_amount_fixed
-        self._is_amount_fixed |= not any(feed.repeats for feed in feeds)
+        self._server, self._feeds = server, feeds
+        #: The position at which the input ends; None while that depends on a recovery that is still to come.
+        self._end_us = duration_us
+        self._is_steered = duration_us is None
+        # A feed that does not repeat has only as many records as the user's samples.
+        self._is_amount_fixed = is_amount_fixed or not any(feed.repeats for feed in feeds)
         self._least_us = least_us(feeds)
         self._began_s = server.monotonic_s()
         self._is_over = threading.Event()
@@ -89,13 +92,17 @@ class Feeder:
         tick_s = min(_MOST_TICK_S, max(_LEAST_TICK_S, 1 / max((feed.per_second for feed in self._feeds), default=1)))
         while self._feeds and fed_us != self._end_us and not self._is_over.is_set():
             self._server.sleep(tick_s)
-            before_us, due_us, end_us = fed_us, self._elapsed_us() - held_us, self._end_us
+            before_us = fed_us
+            due_us = self._elapsed_us() - held_us
+            end_us = self._end_us  # read once, because `steer` sets it from another thread
             if end_us is None and self._is_amount_fixed:
+                # Keep the last seconds of input, but at most half of it, for after the recovery.
                 end_us = max(fed_us, self._least_us - _AFTER_RECOVERY_US, self._least_us // 2)
             fed_us = due_us if end_us is None else min(due_us, end_us)
             held_us += due_us - fed_us
             if fed_us == before_us:
                 continue
+            # Each feed has its own range of record ids. `feed.due` counts its records up to a position.
             for place, feed in enumerate(self._feeds, 1):
                 try:
                     self._write(feed, range(place * ID_STEP + feed.due(before_us), place * ID_STEP + feed.due(fed_us)))

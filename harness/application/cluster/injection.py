@@ -35,16 +35,18 @@ GivenFault = str | Mapping[str, Any] | Occurrence
 
 
 def inject(server: ClusterServer, course: Course, faults: Sequence[GivenFault]) -> None:
-    """Do what `LiveCluster.inject` says. Raises InputError."""
+    """Add faults to the cluster's schedule. Raises InputError if one is invalid, or is due now and cannot happen."""
     if faults and course.expected.needs_baseline and course.baseline is None:
         raise InputError(
             f"expect={course.expected.expect!r} with faults needs baseline=: the result().outputs() of a cluster "
             "without faults"
         )
     with server.locked() as execution:
-        first, seen = len(execution.spec.faults or ()), len(execution.recorder.events)
+        first = len(execution.spec.faults or ())  # the schedule index of the first new fault
+        seen = len(execution.recorder.events)
         _add(execution, course, faults, first)
     with server.locked() as execution:
+        # A fault that was due at once has left an event by now, with an error if it was skipped.
         for event in execution.recorder.events[seen:]:
             if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
                 course.refused.add(event.fault)
@@ -54,16 +56,21 @@ def inject(server: ClusterServer, course: Course, faults: Sequence[GivenFault]) 
 
 
 def _add(execution: WireExecution, course: Course, faults: Sequence[GivenFault], first: int) -> None:
-    added, scenarios, aimed = list[dict[str, Any]](), [], {}
+    """Expand the faults to schedule entries, which get the indexes from `first` on, and note them in the course."""
+    added: list[dict[str, Any]] = []
+    scenarios = []  # the name of each, with the indexes of its entries
+    aimed = {}  # the index of a scenario's first entry -> the application instances that it is to hit
     for fault in [one for given in faults for one in _with_scenarios(given, course.deployment)]:
         begin = first + len(added)
         added += _faults_of(execution, course, fault, f"{begin}:")
         if isinstance(fault, Occurrence):
             scenarios.append((fault.name, range(begin, first + len(added))))
+            # A seed has chosen a later moment than the first, such as the 17th commit, so the fault may come late.
             course.is_seeded |= fault.number > 1
             if fault.aim is not None and fault.aim.label:
                 aimed[begin] = course.deployment.instances_of(fault.aim)
     for one in added:
+        # A fault for the calls to a dependency, such as a database, needs one that is configured.
         if has_trait(str(one.get("kind")), Trait.MEETS_CALLS):
             require_dependency(one.get("dependency"), [each.name for each in course.deployment.dependencies])
     course.is_seeded |= is_generated(added)
@@ -89,7 +96,9 @@ def _with_scenarios(fault: GivenFault, deployment: Deployment) -> Sequence[Given
     if label and scenario.hits_dependency:
         return [Occurrence(name, aim=Aim(dependency=label))]
     if label:
-        if scenario.point(aim := Aim(label, group=label, output="")) == scenario.point(aim._replace(group=None)):
+        # The label can only be a consumer group. Refuse it if the scenario's trigger is the same without the group.
+        aim = Aim(label, group=label, output="")
+        if scenario.point(aim) == scenario.point(aim._replace(group=None)):
             raise InputError(f"{fault!r:.80}: there is no such service, and only a commit can be chosen by its group")
         return [Occurrence(name, aim=aim)]
     working = [service for service in deployment.services if service.pipelines]
@@ -99,6 +108,7 @@ def _with_scenarios(fault: GivenFault, deployment: Deployment) -> Sequence[Given
 
 
 def _layout(execution: WireExecution, deployment: Deployment, aim: Aim | None, prefix: str) -> Layout:
+    """Return the node ids and the times that a scenario needs to build its faults. `prefix` goes before their names."""
     aim = aim or Aim(output=deployment.aim_at(deployment.services[0]).output)
     numbers = deployment.instances_of(aim)
     return Layout(
@@ -114,7 +124,8 @@ def _layout(execution: WireExecution, deployment: Deployment, aim: Aim | None, p
 
 def _faults_of(execution: WireExecution, course: Course, fault: GivenFault, prefix: str) -> list[dict[str, Any]]:
     if isinstance(fault, Mapping):
-        return [{**({} if fault.keys() & {"at", "at_us", "at_point"} else {"at": "0s"}), **fault}]
+        has_start = fault.keys() & {"at", "at_us", "at_point"}
+        return [dict(fault) if has_start else {"at": "0s", **fault}]
     if isinstance(fault, Occurrence):
         layout = _layout(execution, course.deployment, fault.aim, prefix)
         if len(layout.hosts) < SCENARIOS[fault.name].instances:

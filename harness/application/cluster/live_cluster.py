@@ -225,6 +225,7 @@ class LiveCluster:
     @property
     def has_unchecked_faults(self) -> bool:
         """Whether there are faults, commands or pipelines, and neither `result` nor `assert_valid` has been called."""
+        # `refused` has the faults for which `inject` has raised already.
         has_faults = len(self.server.execution.spec.faults or ()) > len(self.course.refused)
         return self.last_result is None and any(
             (has_faults, self._commands, self._supervisors, self.course.expected.pipelines)
@@ -405,6 +406,7 @@ class LiveCluster:
         self._has_ended = True
         try:
             self._stop_application()
+            # After any other gap the work may be unfinished, and `verify` would fail for the wrong reason.
             is_complete = all(gap.kind == GapKind.FAULT_MISSED for gap in self.course.gaps)
             is_due = self._commands and is_complete and self.server.error is None
             if is_due and recovery.recover_while_serving(self.server, self.course):

@@ -30,6 +30,7 @@ def recover_while_serving(server: ClusterServer, course: Course) -> bool:
         server.skip(_STEP_US)
         with server.locked() as execution:
             course.last_event = len(execution.recorder.events)
+            # `outside()` lists the nodes that a permanent fault keeps down. They are not waited for.
             if execution.view.has_recovered(execution.injector.outside()):
                 return True
     course.gaps.append(Gap(GapKind.NOT_CHECKED, "the cluster did not recover, so no checking command was run"))
@@ -48,13 +49,14 @@ def finish(server: ClusterServer, execution: WireExecution, course: Course) -> N
 def why_unavailable(execution: WireExecution) -> str | None:
     """Return which partition cannot work without the brokers that stay down, if there is one."""
     gone = set(execution.injector.outside())
+    # The last leader election of each partition, with its replicas and its min.insync.replicas.
     leaders = {
         event.key: event for event in execution.recorder.events if gone and isinstance(event, LeaderStart | LeaderSeen)
     }
     for key, last in leaders.items():
         if last.node in gone or len(set(last.replicas) - gone) < (last.min_isr or 1):
             return f"{key} has too few replicas without the broker that stays down"
-    return execution.why_unavailable
+    return execution.why_unavailable  # a reason that the cluster itself knows, or None
 
 
 def _aftermath_us(course: Course) -> int:

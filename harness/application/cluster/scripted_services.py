@@ -3,11 +3,16 @@
 A script fixes the order of input, faults and new instances, so that a fault meets a known state, such as a backlog. A
 feed writes the input, and here only as far as the steps allow. An amount of input is measured as the time that the feed
 needs for it at its own rate. A move is a partition's change of owner, and the spare is an instance that joins late.
+
+`ScriptedServices` extends the class that starts the user's programs (the services) and waits for them. From that it has
+`_wait`, which polls their progress as a `Status`, and `_progress.healed_us`, the time at which the faults so far end.
+`course` is the harness's record of this run.
 """
 
 import math
 from collections.abc import Callable, Sequence
 from itertools import accumulate, pairwise
+from typing import NamedTuple
 
 from fencepost.harness.application.cluster import injection
 from fencepost.harness.application.cluster.feeder import Feeder, least_us
@@ -48,7 +53,7 @@ def fixed_amount_us(course: Course) -> int | None:
 
 
 def fitted(steps: Sequence[Step], course: Course) -> list[Step]:
-    """Return the steps with the amount of input that the run has."""
+    """Return the steps with their amounts scaled, so that they add up to the amount of input that the run has."""
     own_us, feeds = sum(step.amount_us for step in steps), course.feeds
     if not own_us:
         return list(steps)
@@ -57,23 +62,33 @@ def fitted(steps: Sequence[Step], course: Course) -> list[Step]:
     return [step._replace(amount_us=end - start) for step, (start, end) in zip(steps, pairwise(marks_us), strict=True)]
 
 
+class _Goal(NamedTuple):
+    """The amount of input that may be written in all, when that is to be reached, and the speed until then."""
+
+    amount_us: int
+    due_s: float
+    speed: float
+
+
 class _PacedFeeder(Feeder):
     """Writes only as far as it has been allowed to."""
 
     def __init__(self, server: ClusterServer, course: Course, total_us: int) -> None:
         super().__init__(server, course.feeds, total_us)
         self._writer = self.writer = UnusualWriter(server, self._is_over, course)
-        #: The position that it may reach, when it is to be there, and its speed until then.
-        self._goal = 0, 0.0, math.inf
+        #: It is replaced as a whole, because the writing thread reads it.
+        self._goal = _Goal(0, 0.0, math.inf)
 
     def allow(self, amount_us: int, speed: float) -> None:
-        self._goal = self._goal[0] + amount_us, self._server.monotonic_s() + amount_us / speed / 1_000_000, speed
+        due_s = self._server.monotonic_s() + amount_us / speed / 1_000_000
+        self._goal = _Goal(self._goal.amount_us + amount_us, due_s, speed)
 
     @property
     def is_waiting(self) -> bool:
-        return self.written_us >= self._goal[0] or self.is_done
+        return self.written_us >= self._goal.amount_us or self.is_done
 
     def _elapsed_us(self) -> int:
+        """The base class writes the input that is due at this time. Here that clock stops at the goal."""
         goal_us, due_s, speed = self._goal
         left_s = due_s - self._server.monotonic_s()
         return max(self.written_us, goal_us - round(left_s * speed * 1_000_000)) if left_s > 0 else goal_us
@@ -85,6 +100,7 @@ class ScriptedServices(RunningServices):
     def __init__(self, server: ClusterServer, course: Course, watch: ProgressListener, script: Script) -> None:
         super().__init__(server, course, watch)
         self._script = script._replace(steps=fitted(script.steps, course))
+        #: The instance numbers of the service under test. The spare, if there is one, is the last.
         self._own = course.deployment.numbers_of(script.service)
         self._moves = Moves(self._own)
         #: How many events it has read, and how many moves there were before the last step that can cause one.
@@ -117,6 +133,7 @@ class ScriptedServices(RunningServices):
             case Action.DRAIN:
                 return self._drain()
             case Action.AWAIT_TIMER:
+                # Sleep until just before the next periodic commit.
                 self._server.sleep((self._committed_us - _LEAD_US - self._now_us) % step.period_us / 1_000_000)
             case Action.SETTLE:
                 return self._settle()
@@ -128,7 +145,8 @@ class ScriptedServices(RunningServices):
                 self._started.append((service, self._supervise(service.command, self._own[-1:])))
                 return self._until(lambda _: self._has_joined, _PATIENCE_US)
             case Action.LEAVE:
-                self._started[-1][1].is_retiring = True
+                _, spare_supervisor = self._started[-1]
+                spare_supervisor.is_retiring = True  # it does not start the spare again
                 self._disturb(step)
             case Action.INJECT:
                 self._disturb(step)
@@ -140,17 +158,20 @@ class ScriptedServices(RunningServices):
         feeder, script = self._feeder, self._script
         assert isinstance(feeder, _PacedFeeder)
         if script.unusual is not None and step.action is Action.BURST and self._course.unusual is None:
+            # Put the script's unusual input, such as a tombstone, into this burst. None has been written yet.
             feeder.writer.due = script.unusual, script.topic
         feeder.allow(step.amount_us, _SPEEDS[step.action])
         return self._until(lambda _: feeder.is_waiting) and feeder.failure is None
 
     def _drain(self) -> bool:
+        """Wait until the feeds' HTTP requests have ended, and a fresh status shows all input as committed."""
         if not self._until(lambda _: self._sender is None or self._sender.is_idle):
             return False
         began_us = self._now_us
         return self._until(lambda status: status.is_drained and status.time_us > began_us)
 
     def _disturb(self, step: Step) -> None:
+        """Inject the step's faults. The first time, note the request counts, to set later requests apart."""
         self._read_events()
         self._earlier_moves = len(self._moves.found)
         if self._course.disturbed_us is None:
@@ -160,7 +181,10 @@ class ScriptedServices(RunningServices):
             injection.inject(self._server, self._course, step.faults)
 
     def _settle(self) -> bool:
-        """A fault that has not come is cancelled, because no input would be left to show the recovery from it."""
+        """Wait until the faults have ended, the service's HTTP ports are open, and its groups advance again.
+
+        A fault that has not come is cancelled, because no input would be left to show the recovery from it.
+        """
         began_us = self._now_us
 
         def is_over(status: Status) -> bool:

@@ -86,6 +86,7 @@ class RunningServices:
             return True
 
         def is_fed(status: Status) -> bool:
+            # The feed ends only after the faults are over and the consumer groups have advanced again (`is_back`).
             feeder.steer(status.is_back and not self._may_answer_again(status))
             return feeder.is_done
 
@@ -128,7 +129,7 @@ class RunningServices:
         return Feeder(self._server, self._course.feeds, deployment.duration_us, deployment.expected.needs_baseline)
 
     def _prepare(self, service: Service, supervisor: Supervisor) -> bool:
-        """Wait for the service's `ready`, and run its `after-ready`."""
+        """Wait until the user's command `ready` succeeds, and run `after-ready`. Return whether both have worked."""
         if service.ready is not None and not self._server.is_real_time:
             self._course.notes.append(f"{service.ready.option} was not run, because virtual time opens no port")
         elif service.ready is not None and not self._wait_until_ready(service, supervisor):
@@ -174,6 +175,7 @@ class RunningServices:
         return has_time and self._sender is not None and self._sender.is_failing
 
     def _wait_for_listeners(self) -> bool:
+        """If a feed sends HTTP requests, wait until the services accept connections. Return whether they do."""
         if not self._deployment.endpoints:
             return True
         assert isinstance(self._server, WireServer)
@@ -183,6 +185,7 @@ class RunningServices:
         return self._wait(lambda _: sender.closed_address() is None, self._deployment.timeout_us, late, words)
 
     def _wait_for_readers(self) -> bool:
+        """Wait until the consumers fetch their input topics, because a new group skips what was written before."""
         # A service that only takes requests does nothing in Kafka before the first.
         served = {one.service for one in self._deployment.endpoints}
         served -= {one.name for one in self._deployment.services if any(each.inputs for each in one.pipelines)}
@@ -209,6 +212,7 @@ class RunningServices:
                     f"the feed began at {seconds(now_us)}, although nobody had fetched {unread[0]}",
                 )
             )
+        # `healed_us` is the end of the faults so far. Only a fault that the user has timed deserves the advice.
         if 0 < self._progress.healed_us < now_us and not (course.is_seeded or course.scenarios):
             course.notes.append("a fault had ended before the feed began; it can wait for application:working")
 
@@ -242,7 +246,8 @@ class RunningServices:
             if is_done(status):
                 return True
         if late:
-            self._started[0][1].failures.append(late)
+            _, first_supervisor = self._started[0]
+            first_supervisor.failures.append(late)
             self._course.stuck = self._progress.status().behind
         return False
 

@@ -81,7 +81,7 @@ class Writer:
         """Return when all are acknowledged. A key chooses the partition as in librdkafka. Raises InputError."""
         if not isinstance(topic, str) or not is_topic(topic):
             raise InputError(f"topic {topic!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
-        partitions = _patiently(self._server, topic, partial(self._count_partitions, topic), self._is_over)
+        partitions = _with_retries(self._server, topic, partial(self._count_partitions, topic), self._is_over)
         if partition is not None and partition not in range(partitions):
             raise InputError(f"topic {topic}: it has no partition {partition!r:.20}; the last is {partitions - 1}")
         shares: dict[int, list[ClientRecord]] = {}
@@ -101,7 +101,7 @@ class Writer:
 
     def _write_share(self, topic: str, index: int, records: list[ClientRecord]) -> None:
         for batch in _batches(records):
-            _patiently(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
+            _with_retries(self._server, topic, partial(self._produce, topic, index, batch), self._is_over)
             self._sequences[topic, index] += len(batch)
 
     def _write_transaction(self, topic: str, index: int, records: list[ClientRecord], commits: bool) -> None:
@@ -111,6 +111,7 @@ class Writer:
             with self._server.locked() as execution:
                 leader = execution.newest_leader(f"{topic}-{index}")
             name = _string(OWN_CLIENT_ID)
+            # Key type 1 is a transactional id. The response has: throttle time, error code, error message, node id.
             found = self._ask(leader, _FIND_COORDINATOR, name + b"\x01")
             code, message_bytes = struct.unpack_from(">4xhh", found)
             _check(topic, code)
@@ -128,15 +129,17 @@ class Writer:
             return coordinator, producer
 
         def tell(coordinator: int, api: tuple[int, int], body: bytes) -> None:
+            # Both responses end with their error code.
             _check(topic, int.from_bytes(self._ask(coordinator, api, body)[-2:], signed=True))
 
-        coordinator, producer = _patiently(self._server, topic, write, self._is_over)
+        coordinator, producer = _with_retries(self._server, topic, write, self._is_over)
         # Only this request is repeated, because a commit without a response may have taken effect.
-        _patiently(
+        _with_retries(
             self._server, topic, partial(tell, coordinator, _END_TXN, producer + bytes([commits])), self._is_over
         )
 
     def _count_partitions(self, topic: str) -> int:
+        """If the topic is missing, have a Metadata request create it, and raise LookupError for a retry."""
         with self._server.locked() as execution:
             number, brokers = execution.view.topics()[topic], execution.view.running_brokers()
             is_created = execution.context.properties["auto.create.topics.enable"] == "true"
@@ -180,15 +183,18 @@ class Writer:
             max_timestamp_ms=max(record.timestamp_ms for record in records),
         )
         batch = encoded(header, records)
+        # acks=all, the timeout, and one topic; then one partition, its index, and the size of its batch.
         settings = transactional_id + struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1)
         partition = _string(topic) + struct.pack(">iii", 1, index, len(batch))
         response = self._ask(leader, _PRODUCE, settings + partition + batch)
+        # The error code follows the topic count, the topic's name, the partition count and the index.
         _check(topic, struct.unpack_from(">4x8xh", response, len(_string(topic)))[0])
 
     def _ask(self, broker_id: int, api: tuple[int, int], body: bytes) -> bytes:
         """Return the body of the response. The request leaves from the host of an instance that no fault holds."""
         with self._server.locked() as execution:
             instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
+        # The correlation id is 0. The first 8 bytes of the response are its size and that id.
         request = struct.pack(">hhi", *api, 0) + _string(OWN_CLIENT_ID) + body
         return self._server.ask(instance, broker_id, struct.pack(">i", len(request)) + request, _ATTEMPT_S)[8:]
 
@@ -245,7 +251,7 @@ def read_client_records(server: ClusterServer, topic: str) -> list[tuple[int, in
             for offset, record in _records_of(execution, batch)
         ]
 
-    return _patiently(server, topic, read)
+    return _with_retries(server, topic, read)
 
 
 def without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
@@ -260,6 +266,10 @@ def without_undecided_and_aborted(log: list[RecordBatch]) -> list[RecordBatch]:
 
 
 def _records_of(execution: WireExecution, batch: RecordBatch) -> Iterator[tuple[int, ClientRecord]]:
+    """Yield the offsets and the records of a batch, without those that compaction has removed (`is_thinned`).
+
+    A simulated log holds only a name for the client's bytes, and the execution has the bytes.
+    """
     if not batch.payload:
         return
     left = {record.offset for record in batch.records}
@@ -280,7 +290,7 @@ def _batches(records: list[ClientRecord]) -> Iterator[list[ClientRecord]]:
     yield batch
 
 
-def _patiently(
+def _with_retries(
     server: ClusterServer, topic: str, attempt: Callable[[], T], is_over: threading.Event | None = None
 ) -> T:
     deadline = server.monotonic_s() + _PATIENCE_S
@@ -288,7 +298,8 @@ def _patiently(
         try:
             return attempt()
         except (LookupError, OSError) as error:
-            if server.monotonic_s() > deadline if is_over is None else is_over.is_set():
+            gives_up = server.monotonic_s() > deadline if is_over is None else is_over.is_set()
+            if gives_up:
                 raise InputError(
                     f"topic {topic}: not available for {_PATIENCE_S} s: {error}; end the faults first"
                 ) from None

@@ -1,4 +1,12 @@
-"""Writes a feed's records with an unusual one among them, or in transactions."""
+"""Writes an application's test input with one unusual record in it, or in transactions.
+
+`exec --sweep` uses this to see whether a consumer survives a tombstone, an unparsable value, a duplicate or an aborted
+record. `Writer` is the harness's own producer. It calls `_write_share` with the records for one partition, and this
+subclass changes the middle one of them.
+
+`course` is the harness's record of the run. Its `unusual` proves that the input was written, and its `droppable` lists
+the damaged records, for which the checkers demand no output.
+"""
 
 import threading
 
@@ -36,7 +44,8 @@ class UnusualWriter(Writer):
 
     def _with_unusual(self, kind: Unusual, topic: str, index: int, records: list[ClientRecord]) -> list[ClientRecord]:
         """Return what to write in place of these records; nothing if they do not lend themselves to this kind."""
-        place, expected = (len(records) - 1) // 2, self._course.expected
+        expected = self._course.expected
+        place = (len(records) - 1) // 2
         before, chosen, after = records[:place], records[place], records[place + 1 :]
         if not after:
             return []
@@ -44,9 +53,11 @@ class UnusualWriter(Writer):
             return [*before, chosen, chosen, *after]
         if kind is Unusual.ABORTED:
             self._write_transaction(topic, index, [chosen], commits=False)
-            # Where ids are compared, an output shows the mistake even if duplicates are allowed.
-            return [*before, *after] if expected.pipelines and not expected.needs_baseline else records
-        if (bad := spoilt(chosen, kind)) == chosen:
+            # If outputs are matched with inputs by id, the record is written only as aborted, so any output for it is
+            # wrong. Otherwise it is written again, so that the committed input is the same as in other runs.
+            compares_ids = expected.pipelines and not expected.needs_baseline
+            return [*before, *after] if compares_ids else records
+        if (bad := spoilt(chosen, kind)) == chosen:  # such as NO_KEY for a record that has no key
             return []
         self._course.droppable.append((topic, bad))
         return [*before, bad, *after]

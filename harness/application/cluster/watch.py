@@ -115,6 +115,7 @@ class ProgressWatch:
             has_all_logs = self._read(execution)
             next_fault_us = self._next_fault_us(execution)
         progress = Progress(self._reader, now_us, has_ended=False)
+        # Decode the records only when an output seems overdue, and then look again with their ids.
         if progress.has_late_output and self._unopened:
             self._read_contents(now_us)
             progress = Progress(self._reader, now_us, has_ended=False)
@@ -200,7 +201,10 @@ class ProgressWatch:
             )
 
     def _next_fault_us(self, execution: WireExecution) -> int | None:
-        """Return when the last hand-written fault that has not begun is due: 0 if it waits for a point."""
+        """Return when the last hand-written fault that has not begun is due, or None if none will come.
+
+        It is 0 for one that waits for an event, not a time. Faults with `draws` are generated, and need not happen.
+        """
         waiting = [
             fault.get("at_us") or 0
             for index, fault in enumerate(execution.spec.faults or ())
@@ -209,8 +213,10 @@ class ProgressWatch:
         return max(waiting, default=None) if not self._healed_us else None
 
     def _assess(self, progress: Progress, group: str | None, has_all_logs: bool, next_fault_us: int | None) -> Status:
+        """Work out what the application still has to do, and how long it must then be quiet to count as done."""
         now_us, reader = progress.now_us, self._reader
         standings = [one for one in progress.standings if group in (None, one.group.name)]
+        # `left` counts a group's remaining records. For an `unseen` group, no committed offsets show its progress.
         behind = [one for one in standings if one.left and one not in progress.unseen]
         ends_us = [end_us for one in reader.faults.values() if (end_us := end_of(one, reader)) < now_us + _ENDLESS_US]
         healed_us = max([next_fault_us or 0, *ends_us])
@@ -281,6 +287,7 @@ class ProgressWatch:
     def _quiet_without_offsets_us(self, progress: Progress) -> int:
         """The whole time limit is for work that is not visible or has not begun, and for a relay with rows left."""
         topics = self._reader.facts.topics
+        # `topics` has the input and output topics of each pipeline. Work on an input is visible if it has an output.
         visible = {topic for sources, sinks in topics if sinks for topic in sources}
         is_hidden = bool(progress.unread) or any(
             each.topic not in visible for one in progress.unseen for each in one.partitions

@@ -2,6 +2,10 @@
 
 They know no protocol, and keep none of the bytes. A *call* begins with the first bytes that a client sends after the
 last answer on its connection, and the server's next bytes are its *answer*. The cluster decides the fate of each.
+
+A dependency is a server beside Kafka, such as a database. The fault schedule lives in the simulated Kafka cluster, so
+`_fate` reports each connect, call and answer to it, and learns whether to pass it on, delay it, or reset the connection
+(`is_cut`).
 """
 
 import asyncio
@@ -165,7 +169,9 @@ class DependencyProxies:
         while data := await answers.read(_READ_BYTES):
             if connection.is_calling:
                 shape = _Shape(connection.dependency, connection.instance, connection.call_bytes, len(data))
-                fate = self._fate(DependencyAnswer, connection, shape in self._seen and shape not in self._lost)
+                # A fault can ask for a recurring kind of call whose answer has not been lost yet, to try each in turn.
+                is_untried = shape in self._seen and shape not in self._lost
+                fate = self._fate(DependencyAnswer, connection, is_untried)
                 self._seen.add(shape)
                 if fate.is_cut:
                     self._lost.add(shape)

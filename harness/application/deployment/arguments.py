@@ -1,4 +1,13 @@
-"""Checks and converts the arguments of `LiveCluster`. All functions raise InputError."""
+"""Parses and checks what a user gives to `LiveCluster` or `fencepost exec`. All functions raise InputError.
+
+Both test an application against a simulated Kafka cluster. The `read_` functions each parse one option.
+`check_combination` refuses options that contradict each other, and `wire_spec_of` turns the checked whole, a
+`Deployment`, into the specification of the simulation.
+
+A pipeline such as `orders:invoices` demands an output record for each input record, matched by an id. The id's place is
+the key, a header or a field. With `--expect baseline` or `final`, the output is compared with that of a run without
+faults instead. A feed is input that Fencepost writes while the application runs.
+"""
 
 import re
 import secrets
@@ -44,6 +53,7 @@ def read_broker_file(path: Path | str | None, mode: str) -> tuple[dict[str, str]
 
 def used_settings(given: GivenProperties, path: str) -> tuple[dict[str, str], list[str]]:
     """Like `read_broker_file`, for a file that has been read."""
+    # The properties that the broker model implements, and those that its network front end does.
     used = {name: value for name, value in given.modelled.items() if name not in _AUTHORIZATION}
     used |= {
         name: item.value
@@ -82,6 +92,7 @@ def read_topic_argument(text: str, configs: dict[str, str]) -> Topic:
     name, *numbers = text.split(":")
     if len(numbers) > 2 or not all(number.isascii() and number.isdecimal() and len(number) < 10 for number in numbers):
         raise InputError(f"topic {text!r:.60}: write NAME, NAME:PARTITIONS or NAME:PARTITIONS:REPLICAS")
+    # -1 stands for the broker's default.
     partitions, replicas = (*map(int, numbers), -1, -1)[:2]
     return Topic(name, partitions, replicas, configs)
 
@@ -148,10 +159,12 @@ def wire_spec_of(deployment: Deployment, seed: int) -> WireSpec:
         spec.run.shape, controllers=cluster.controllers, zookeepers=cluster.zookeepers, combined=cluster.combined
     )
     check_shape(shape, "the cluster")
-    composer_with(cluster.bugs, cluster.mode)
+    composer_with(cluster.bugs, cluster.mode)  # only to refuse bugs that cannot be switched on
     run = replace(spec.run, shape=shape, excuses=not cluster.strict, bugs=cluster.bugs)
+    # The history gets salted hashes of the ids in these topics, and never the records themselves.
     related = tuple(dict.fromkeys([*expected.topics, *deployment.fed]))
     contents = ContentSpec(secrets.token_hex(16), expected.key, related, has_bodies=True, id_fields=expected.topic_keys)
+    # Records without a schema registry's header do not name their schema, so the spec must have it.
     unframed = {one.subject: normalized(one.schema) for one in deployment.schemas if not one.is_framed}
     return replace(spec, run=run, contents=contents, users=cluster.users.passwords, schemas=unframed)
 
@@ -163,6 +176,7 @@ def check_combination(expected: Expectations, has_requests: bool) -> None:
     """
     if has_requests:
         _check_requests(expected)
+    # An empty side of a pipeline (0 is the input, 1 the output) needs a command that prints its ids, and vice versa.
     for side, option, command, example in (
         (0, "--input-ids", expected.input_ids, ":events"),
         (1, "--output-ids", expected.output_ids, "orders:"),
@@ -229,8 +243,6 @@ def _value(name: str, text: str) -> Any:
         return list(map(int, text.split(",")))
     if name == "other" and text.isdecimal():
         return f"node {text}"
-    return (
-        int(text)
-        if re.fullmatch(r"-?\d{1,18}", text) and name != "topic"
-        else ({"true": True, "false": False}.get(text, text))
-    )
+    if re.fullmatch(r"-?\d{1,18}", text) and name != "topic":
+        return int(text)
+    return {"true": True, "false": False}.get(text, text)

@@ -69,7 +69,10 @@ def _with_service(feed: Feed, services: Sequence[Service]) -> Feed:
     if feed.endpoint is None:
         return feed
     owners = [one for one in services if any(not pipeline.inputs for pipeline in one.pipelines)] or services
-    name, names = feed.endpoint.service or (None if owners[1:] else owners[0].name), [one.name for one in services]
+    only_owner = None if len(owners) > 1 else owners[0].name
+    name = feed.endpoint.service or only_owner
+    names = [one.name for one in services]
+    # Port 0 stands for `{port}` in the URL: a free port that each instance of the service gets.
     if name is None and not feed.endpoint.address.port:
         raise InputError(f'feed.{feed.topic}: say whose {{port}} it means, as in service = "{names[0]}"')
     if name is not None and name not in names:
@@ -78,7 +81,7 @@ def _with_service(feed: Feed, services: Sequence[Service]) -> Feed:
 
 
 def _check_topics(deployment: Deployment) -> None:
-    """The place of a misspelt topic would be ignored, and other ids would be compared."""
+    """Refuse a `key` or a schema for an unknown topic. It would be ignored, and the wrong ids would be compared."""
     known = [*deployment.expected.topics, *deployment.fed, *(topic.name for topic in deployment.cluster.topics)]
     for what, topics in ("key", deployment.expected.topic_keys), ("schema", [one.topic for one in deployment.schemas]):
         for topic in sorted(set(topics).difference(known)):
@@ -163,6 +166,7 @@ class _Given:
         prefix = f"service.{name}." if name else ""
 
         def setting(key: str, default: Any) -> Any:
+            """Return what was typed, or else the service's own value, the one at the file's top, or the default."""
             argument = str(KEYS[key].argument)
             return table[key] if key in table and argument not in self._typed else self._values.get(argument, default)
 
@@ -183,6 +187,7 @@ class _Given:
         return Service(command, setting("instances", 1), pipelines, hook("ready"), hook("after-ready"))
 
     def _directory_of(self, name: str) -> str | None:
+        """Return where a command runs: in the file's folder if it comes from the file, otherwise here (None)."""
         return None if self._file is None or name in self._typed else self._file.directory
 
 

@@ -54,9 +54,10 @@ def _method(value: object) -> str:
 
 
 def _url(value: object) -> Address:
+    """Read a URL. `{port}` is parsed as port 1 and returned as port 0, for which each run chooses a free one."""
     text = expanded_url(values.word(value))
     address = read_url(text.replace(f":{FREE_PORT}", ":1", 1))
-    Template(address.after)
+    Template(address.after)  # refuses unknown placeholders in the path and the query
     return replace(address, port=0) if f":{FREE_PORT}" in text else address
 
 
@@ -107,10 +108,8 @@ def _check_combination(keys: Mapping[str, Any]) -> None:
 
 
 def _feed(name: str, keys: Mapping[str, Any], folder: Path) -> Feed:
-    feed, has_samples = (
-        Feed(name, key=keys.get("key"), repeats=keys.get("repeat", True)),
-        keys.keys() & {"file", "command"},
-    )
+    feed = Feed(name, key=keys.get("key"), repeats=keys.get("repeat", True))
+    has_samples = "file" in keys or "command" in keys
     value = keys.get("value") or keys.get("body") or (WHOLE_SAMPLE if has_samples else feed.value)
     feed = replace(feed, per_second=keys.get("rate", feed.per_second), value=value)
     with inside("headers"):
@@ -137,6 +136,7 @@ def _endpoint(keys: Mapping[str, Any]) -> Endpoint:
             raise InputError("the name of a header has only letters, digits, '.', '_' and '-'")
         secrets += map(variable, VARIABLE.findall(text))
         secrets += [] if name.lower() in ("content-type", "accept") else secrets_of(name, text)
+        # Fill in environment variables now, escaped so that their values are not taken for placeholders.
         headers.append((name, Template(VARIABLE.sub(lambda found: variable(found[1]).replace("${", "$${"), text))))
     method, own_id = keys.get("method", "POST"), keys.get("id", Template("${id}"))
     return Endpoint(

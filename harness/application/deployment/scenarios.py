@@ -136,6 +136,7 @@ class Scenario(NamedTuple):
     @property
     def hits_brokers(self) -> bool:
         """Whether it stops a broker or deletes records."""
+        # Build the faults for a dummy layout, in which node 1 is the broker and node 0 the application.
         faults = self.faults(Layout([1], [0]))
         stops = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
         return self.deletes_input or any(
@@ -197,6 +198,7 @@ def _after(name: str, edge: str, delay: str) -> dict[str, Any]:
 
 def _crash_before_commit(layout: Layout) -> Faults:
     """A write outside Kafka cannot be seen, but it comes before the commit."""
+    # By the output topic. Unknown: the first write or commit. None in Kafka: the commit. Otherwise: a write to it.
     point = {None: "processed", "": "sending-commit"}.get(layout.aim.output, "acknowledged")
     return [_fault("kill", _at(point), "peer", "200ms")]
 
@@ -270,6 +272,7 @@ def _of_calls(kind: str, layout: Layout, duration: str, **fields: Any) -> dict[s
 def _from_next_call(kind: str, layout: Layout, duration: str, **fields: Any) -> Faults:
     """The duration counts from the first call that is hit, because an application may collect its writes."""
     name = f"{layout.prefix}first"
+    # `draws` marks a fault as generated, so the verdict does not demand that it happens.
     rest = _of_calls(kind, layout, duration, draws=0, **fields) | _after(name, "ended", "0s")
     return [_of_calls(kind, layout, _LONGEST, name=name, times=1, **fields), rest]
 
@@ -289,6 +292,7 @@ def _has_rebalanced(events: Sequence[Event]) -> bool:
         return True
     answers = [event for event in events if event.type == OK and isinstance(event, AppRequest)]
     instances = [event.instance for event in answers if event.client_id != OWN_CLIENT_ID]
+    # The late instance has the highest number, so this is an answer to an earlier instance after one to it.
     return any(one > other for one, other in pairwise(instances))
 
 

@@ -1,4 +1,8 @@
-"""The TLS and SASL of a live cluster, as the user asks for them and as clients need to know them."""
+"""The TLS and SASL of a live cluster, as the user asks for them and as clients need to know them.
+
+`read_users` parses `--user`. `Security` makes a temporary certificate authority if TLS is wanted, and gives the user's
+commands the protocol and the paths of the certificates.
+"""
 
 import os
 import re
@@ -38,12 +42,13 @@ class Users:
         # A short password is hidden only as a whole word, or it would garble the line.
         forms = [re.escape(form) for one in secrets for form in printed_forms(one)]
         secret = re.compile("|".join([*forms, *(rf"(?<![\w-]){re.escape(one)}(?![\w-])" for one in secrets)]))
-        return [
-            names.get(word, word)
-            if before == "--user" and (word in names or word in self.names)
-            else options.get(word) or secret.sub("***", word)
-            for before, word in pairwise(["", *words])
-        ]
+
+        def hidden(before: str, word: str) -> str:
+            if before == "--user" and (word in names or word in self.names):
+                return names.get(word, word)
+            return options.get(word) or secret.sub("***", word)
+
+        return [hidden(before, word) for before, word in pairwise(["", *words])]
 
 
 #: `NAME:PASSWORD` or `NAME`, several of them, or a mapping from names to passwords.

@@ -1,4 +1,9 @@
-"""What can happen to an input topic in production, and seldom does in a test."""
+"""The kinds of input that a topic gets in production and seldom in a test, such as a tombstone or a duplicate.
+
+`exec --sweep` gives an application each kind in a run of its own, unless the user rules it out with `--never`. The
+first six kinds damage one record, which `spoilt` does. The others change how records are written. A feed is the input
+that Fencepost writes to a topic.
+"""
 
 from collections.abc import Iterable
 from enum import StrEnum
@@ -29,7 +34,7 @@ class Unusual(StrEnum):
 
 
 def spoilt(record: ClientRecord, kind: Unusual) -> ClientRecord:
-    """Return a record that a service may drop; or the same one, if this kind takes nothing from it."""
+    """Return the record with this kind of damage; unchanged if the kind does not apply to it."""
     match kind:
         case Unusual.UNPARSABLE:
             return record._replace(value=_GARBAGE)
@@ -38,6 +43,7 @@ def spoilt(record: ClientRecord, kind: Unusual) -> ClientRecord:
         case Unusual.EMPTY:
             return record._replace(value=b"")
         case Unusual.NO_FIELDS if value := record.value:
+            # Replace a JSON object by {}, and keep a schema registry's header before it.
             body = framing.unframed(value)[1] if framing.is_framed(value) else value
             is_object = body.lstrip().startswith(b"{") and body.rstrip().endswith(b"}")
             return record._replace(value=value.removesuffix(body) + b"{}") if is_object else record

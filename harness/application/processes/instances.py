@@ -170,7 +170,13 @@ class Supervisor(ABC):
         """Called when an instance has got or lost its process."""
 
     def _on_event(self, event: Event) -> None:
-        """Called in the cluster's thread, which holds its lock."""
+        """Turn a change of a simulated host into a signal for its process. `event.f` is the name of the event.
+
+        A pause is SIGSTOP, and its end SIGCONT. The fault `shutdown` is SIGTERM, and a host that stops is SIGKILL. A
+        host that starts is only marked as up, and `_look` then starts the process.
+
+        It is called in the cluster's thread, which holds its lock.
+        """
         if is_process_fault(event) and not self._is_closing:
             for node in self._instances.keys() & event.nodes:
                 self._note_fault(self._instances[node], event)
@@ -216,6 +222,7 @@ class Supervisor(ABC):
                 instance.process = None
                 self._note_end(instance, code)
                 if instance.stop is not None:
+                    # Tell the cluster, because a `shutdown` may last only until the process has exited.
                     execution.take(Kind.EXITED, instance.number)
             self._on_processes_changed()
         if (
@@ -266,6 +273,7 @@ class Supervisor(ABC):
         with self._server.locked():
             instance.process, instance.starts, instance.is_killed = process, instance.starts + 1, not instance.is_up
             instance.started_s = self._server.monotonic_s()
+            # A fault may have hit the host while the process was being started.
             if instance.is_killed or instance.is_paused:
                 self._signal(instance, signal.SIGKILL if instance.is_killed else signal.SIGSTOP)
         self._on_processes_changed()
@@ -283,9 +291,8 @@ class Supervisor(ABC):
             if instance.process is not None:
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     code = self._wait_for_exit(instance.process, deadline)
-                    if code not in (0, -signal.SIGTERM, 128 + signal.SIGTERM) and not (
-                        instance.is_killed or self.failures
-                    ):
+                    is_clean = code in (0, -signal.SIGTERM, 128 + signal.SIGTERM)  # the last is a shell's form
+                    if not (is_clean or instance.is_killed or self.failures):
                         self.failures.append(self._failure(instance, code))
                 if instance.stop is not None and instance.is_running:
                     instance.stop.miss = Miss.IGNORED

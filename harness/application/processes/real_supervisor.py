@@ -6,6 +6,10 @@ their group are found by a variable in their environment.
 A signal may miss the real client, as when a launcher has started it in a container. So a `SurvivorWatch` for each
 instance looks whether the client's connections go on after a kill or during a pause. Such a fault counts as missed. For
 a container, the user can give commands that kill, pause and resume it (`controls`).
+
+The base class decides when to start and signal a process, from the faults that hit its simulated host. It has
+`_instances`, by the node ids of those hosts; `_signalled`, the faults so far; and `_look`, which notes exits and starts
+the processes that are due. An instance's `stop` is the fault that has sent it SIGTERM and still lasts.
 """
 
 import contextlib
@@ -202,6 +206,7 @@ class RealSupervisor(Supervisor):
             self._is_due.set()
 
     def _spawn(self, instance: Instance, words: list[str], variables: Mapping[str, str]) -> Process:
+        # Piped input can be read only once, so only the first process of a lone command inherits it.
         is_alone = len(self._instances) == 1 and not self.service and self._command.output is not None
         has_input = is_alone and not instance.starts and not os.isatty(0)
         stdout = self._tail.stdout
@@ -256,6 +261,7 @@ class RealSupervisor(Supervisor):
             self._lines.pop(instance.number).close()
 
     def _on_processes_changed(self) -> None:
+        """Give the watchdog the current process groups."""
         assert self._watchdog.stdin is not None
         groups = [f"-{instance.process.pid}" for instance in self._instances.values() if instance.process is not None]
         with contextlib.suppress(OSError):

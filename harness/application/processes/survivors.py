@@ -146,6 +146,7 @@ class SurvivorWatch:
             self._seen.add(holder)
             self._examines_next = holder is Holder.UNKNOWN
         if holder is Holder.OUTSIDE and self._controls.pause is not None:
+            # The user's own command may pause a client outside the group, so only late data counts against it.
             holder = Holder.UNKNOWN
         pause = self._pause
         is_unknown = holder in (Holder.UNKNOWN, Holder.GONE)
@@ -180,6 +181,7 @@ class SurvivorWatch:
             return Miss.UNDECIDED
         if not self._seen:
             return Miss.NEVER_CONNECTED
+        # The fault itself showed nothing. It counts as missed if the client was seen outside the group at another time.
         has_no_evidence = any(kill.has_process and not kill.has_closed for kill in kills)
         is_unseen = fault in self._unseen or (has_no_evidence and self._controls.kill is None)
         return Miss.NOT_REACHED if is_unseen and Holder.OUTSIDE in self._seen else None

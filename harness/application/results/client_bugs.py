@@ -1,7 +1,14 @@
-"""The known bugs of client libraries that can be told by their requests.
+"""Recognises known bugs of Kafka client libraries by the requests that an application has sent.
 
-`docs/explanation/bugs-found-in-clients.md` describes each. A function here gets what one instance has sent, and
-returns the bug with the groups and topics that it has affected. Without any, the instance shows no sign of it.
+A violation can then be put down to the library, with a workaround. `_SIGNS` pairs each bug with the function that looks
+for it. A bug is a `Suspect`: its id, the library, what that does wrong, the workaround, and the rules that it can
+violate. `docs/explanation/bugs-found-in-clients.md` describes each.
+
+Such a function gets the traffic of one instance, and returns the bug with the groups and topics that it has affected
+(`subjects`). Without any, the instance shows no sign of it.
+
+The cluster keeps a `Tally` for each instance, kind of request and subject. It has the last such request (`last`), its
+time and its response. The `producer` of a write is (producer id, epoch, base sequence), and its `key` is the partition.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -43,6 +50,7 @@ class _Traffic:
         return any(alias in name for name in names for alias in _ALIASES.get(library, [library.lower()]))
 
     def of(self, request: str) -> dict[str, Tally]:
+        """Return the tallies of one kind of request, by group or topic."""
         return {sender.subject: tally for sender, tally in self.tallies.items() if sender.request == request}
 
     def last_us(self, *requests: str) -> int:

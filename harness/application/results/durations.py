@@ -1,4 +1,9 @@
-"""The rows that tell how much waiting `--skip-waits` has saved."""
+"""The rows that tell how much waiting `--skip-waits` has saved.
+
+With that option, the tested programs get a clock that jumps ahead while all of them are idle. It cannot jump while one
+waits for something real, such as a database; `real_rate_us` is that time. A row's `Rank` decides whether it is kept
+when the screen is short of room.
+"""
 
 from collections.abc import Iterable, Mapping
 from typing import Any

@@ -1,4 +1,9 @@
-"""Decides whether the machine was too busy for a run. Only the delays of the run's own processes count."""
+"""Decides whether the machine was too busy for the test of an application to count.
+
+The application's timers run on the real clock. If the simulated cluster or the application gets too little CPU,
+requests time out without any fault, and a stall proves nothing. The reasons returned here become gaps, which make the
+verdict UNKNOWN. Only the delays of the run's own processes count, not the machine's load average.
+"""
 
 from collections.abc import Sequence
 
@@ -15,6 +20,8 @@ _MAX_STALL_US, _MAX_STALLED_SHARE = 2_000_000, 0.25
 
 def why_cluster_was_late(execution: WireExecution, course: Course, lag: Lag) -> str | None:
     """Return a reason if the simulation could not follow the wall clock."""
+    # `lag.max_us` is the longest delay. `lag.skipped_us` is all the real time that the simulation never made up, so the
+    # real length of the run is its simulated length plus that.
     elapsed_us = (course.ended_us or execution.cluster.now_us) - execution.ready_us + lag.skipped_us
     if lag.max_us <= _MAX_STALL_US and lag.skipped_us <= max(_MAX_STALL_US, _MAX_STALLED_SHARE * elapsed_us):
         return None

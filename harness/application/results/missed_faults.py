@@ -186,6 +186,7 @@ def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:
         if isinstance(event, EndedEarly):
             ends_us[event.ended] = event.time_us
         for index in injected_faults([event]):
+            # A permanent fault (`remains`) was still there at the connection. Any fault ends when the user heals all.
             end_us = opened_us if faults[index].get("remains") else event.time_us + faults[index].get("duration_us", 0)
             ends_us[index] = min([end_us, *(heal_us for heal_us in heals_us if heal_us > event.time_us)])
     return bool(ends_us) and max(ends_us.values()) < opened_us

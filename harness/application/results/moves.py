@@ -1,4 +1,9 @@
-"""Follows which instance of a service owns each partition."""
+"""Follows which instance of a service owns each partition.
+
+A service is a user's program, and its instances are the processes in its consumer groups. A test of rebalancing uses
+this to wait until a partition has moved, and to prove afterwards that one did. An `AppAssignment` in the history says
+which partitions a member has got; its `key` is the group.
+"""
 
 from collections.abc import Collection
 from typing import NamedTuple
@@ -31,6 +36,7 @@ class Moves:
 
     def __init__(self, instances: Collection[int]) -> None:
         self._instances = instances
+        #: (group, partition) -> the instances that have owned it, in their order
         self._owners: dict[tuple[str, str], list[int]] = {}
         self.found: list[Move] = []
 

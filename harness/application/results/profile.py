@@ -3,6 +3,9 @@
 A fault can wait for a *point*, a step of the application such as `application:committed` or
 `application:fetched:orders`. A fault that waits for a step which never comes tests nothing. So the profile counts how
 often each point was reached, and notes which partitions, requests, groups and timeouts the application uses.
+
+The history has an `AppRequest` for each request (type INVOKE) and each success (OK). Its `key` is the partition or the
+group. Those with `OWN_CLIENT_ID` are the harness's own.
 """
 
 from collections import Counter
@@ -113,6 +116,7 @@ def profile_of(result: ApplicationResult) -> Profile:
 
 
 def _steps(requests: Sequence[AppRequest]) -> Counter[tuple[str, int]]:
+    """Count how often each instance has reached each point. A commit also counts under its group's name."""
     reached = set()
     for one in requests:
         points = list(_points(one))
@@ -123,11 +127,13 @@ def _steps(requests: Sequence[AppRequest]) -> Counter[tuple[str, int]]:
 
 
 def _calls(events: Sequence[Event]) -> Counter[tuple[str, int]]:
+    """Count each instance's calls to servers beside Kafka, and their answers: in all, and under the server's name."""
     steps = [one for one in events if isinstance(one, DependencyCall | DependencyAnswer)]
     return Counter((POINTS[one.f] + subject, one.instance) for one in steps for subject in ("", f":{one.key}"))
 
 
 def _working_groups(requests: Sequence[AppRequest]) -> Iterator[WorkingGroup]:
+    """Yield the groups whose members have fetched from a partition that they were assigned or have committed."""
     fetched = {(one.instance, one.key) for one in requests if isinstance(one, AppFetch)}
     by_group: dict[str, list[AppAssignment | AppCommit]] = {}
     for one in requests:

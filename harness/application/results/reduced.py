@@ -1,4 +1,8 @@
-"""The result of repeating and shrinking a failure of an application."""
+"""The result of repeating and shrinking a failure of an application.
+
+After a run has violated a rule, it is repeated to see whether the violation returns. Then faults are removed for as
+long as it still does. This record is filled meanwhile, and printed at the end.
+"""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -8,14 +12,17 @@ from typing import Any
 class Reduced:
     """What became of a failure.
 
-    returned: in how many of its `repeats`.
-    before: its number of faults.
-    faults, run_directory: of the smallest run that broke the rule.
-    runs: all that were needed.
+    rule, seed: the violated rule, and the seed of the original run.
+    before: the number of faults in the original run.
+    faults, run_directory: the faults of the smallest run that violated the rule, and where that is stored.
+    repeats, returned: how often the original was repeated, and how many of those runs violated the rule again.
+    runs: the number of runs for repeating and shrinking together.
     finished: no single fault can be removed, as far as the tries show.
-    is_exact: a repetition should be the same run.
-    difference: where it first differs, or None.
-    part: the name of the instances that the smallest run has, or None if it has all.
+    interrupted: by Ctrl-C.
+    digests: the hash of each repetition's history.
+    is_exact: runs are deterministic, so a repetition should have the same history.
+    difference: where it first differs all the same, or None.
+    part: a name for the application instances that the smallest run still has, or None if it has all.
     """
 
     rule: str

@@ -55,6 +55,7 @@ def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -
 
 
 def _for_each_dependency(aim: Aim, deployment: Deployment, profile: Profile) -> Iterator[Aim]:
+    """Yield the aim once for each server that the application calls beside Kafka, such as its database."""
     only_calls = not profile.times_of(APPLICATION + aim.narrowed("working"), deployment.instances_of(aim))
     for one in deployment.dependencies:
         label = f"{aim.label}/{one.name}".lstrip("/") if deployment.dependencies[1:] else aim.label
@@ -62,6 +63,7 @@ def _for_each_dependency(aim: Aim, deployment: Deployment, profile: Profile) -> 
 
 
 def _named(schedule: Schedule, aims: Sequence[Aim], deployment: Deployment, profile: Profile) -> list[Aim]:
+    """Return the aims that NAME in `--schedule SCENARIO:NAME` means: a service, a dependency or a group."""
     by_name: dict[str, list[Aim]] = {}
     for aim in aims:
         groups = [aim.group] if aim.group else [one.name for one in _groups_of(aim, deployment, profile)]
@@ -79,6 +81,7 @@ def _groups_of(aim: Aim, deployment: Deployment, profile: Profile) -> list[Worki
 
 
 def _aims_of(service: Service, deployment: Deployment, profile: Profile) -> Iterator[Aim]:
+    """Yield an aim for each consumer group of a service, or one for the whole service if it has none."""
     whole = deployment.aim_at(service)
     groups, numbers = _groups_of(whole, deployment, profile), deployment.instances_of(whole)
     if not groups:
@@ -103,6 +106,7 @@ def _with_topics(aim: Aim, group: WorkingGroup, deployment: Deployment, profile:
         read = [topic for topic in inputs if topic in group.topics]
         if read and (not outputs or any(map(writes, outputs))):
             return aim._replace(input=read[0], output=max(outputs, key=writes, default=""))
+    # No pipeline fits. Prefer an input that Fencepost writes, and then the one that the group itself writes least.
     topic = min(group.topics, key=lambda one: (one not in deployment.fed, writes(one)))
     others = [one for one in profile.groups if one != group and set(one.instances) & set(group.instances)]
     if others:

@@ -48,7 +48,7 @@ _NEEDS = {
 
 @dataclass(frozen=True, slots=True)
 class ApplicationSubject:
-    """Implements `search.results.Subject`.
+    """What the general campaign runner needs to test an application: above all `run_seed`, which a worker calls.
 
     schedules: the seeds take turns at them; without any, they generate faults.
     reference: what the run without faults has shown.
@@ -64,7 +64,10 @@ class ApplicationSubject:
 
     @property
     def longest_s(self) -> float:
-        """A run has a setup, a start, the work with its recovery, three checking commands, and two for each service."""
+        """The time limit of a run: the user's timeout for each phase that can take it, plus the input's duration.
+
+        The phases are the setup, the start, the work, the recovery, three checking commands, and two for each service.
+        """
         deployment = self.plan.deployment
         return ((7 + 2 * len(deployment.services)) * deployment.timeout_us + (deployment.duration_us or 0)) / 1_000_000
 
@@ -74,7 +77,7 @@ class ApplicationSubject:
         return 0
 
     def identity(self) -> str:
-        """Return a hash, because commands may hold passwords."""
+        """Return what tells this campaign from others. It is a hash, because commands may hold passwords."""
         plan = self.plan
         rest = {name: value for name, value in vars(plan).items() if name not in ("output", "perform")}
         text = json.dumps([plan.deployment.command_lines(), rest, self.schedules], default=str, sort_keys=True)
@@ -85,6 +88,7 @@ class ApplicationSubject:
         return f"{missing} of the {len(self.schedules)} schedules were not run; give more runs" if missing > 0 else None
 
     def advice(self, kinds: Sequence[str]) -> str:
+        """Say what to do about these kinds of fault, which were asked for and never happened."""
         needs = [f"{kind} needs {_NEEDS[kind]}" for kind in kinds if kind in _NEEDS]
         return "; ".join([*needs, "give more --runs, or fewer kinds in --faults (--verbose lists the skipped faults)"])
 
@@ -92,19 +96,18 @@ class ApplicationSubject:
         """Return the run of a seed."""
         plan, profile = self.plan, self.reference.profile
         if self.schedules:
+            # In each further turn, a scenario hits another occurrence of its step, such as a later commit.
             turn, place = divmod(seed - 1, len(self.schedules))
             return self.reference.run_of(plan, self.schedules[place], seed, turn + 1)._replace(is_quiet=True)
         assert profile is not None
         # A program that keeps no position begins again after a kill, and nothing says what it may then write.
         keeps_position = plan.deployment.expected.pipelines or not profile.apis.isdisjoint(COMMITTING.apis)
+        kinds = application_kinds(plan.draw_from, profile.mode)
+        supported = [kind for kind in kinds if not plan.time.why_not([{"kind": kind}])]
         faults = generate_faults(
             Stream(seed, "application faults"),
             profile,
-            [
-                kind
-                for kind in application_kinds(plan.draw_from, profile.mode)
-                if not plan.time.why_not([{"kind": kind}])
-            ],
+            supported,
             plan.hits_instances and bool(keeps_position),
             plan.longest_timeout_us,
         )
@@ -125,6 +128,8 @@ class ApplicationSubject:
             outcome.extra |= {"repeated_for_load": was_late}
             if not self.plan.deployment.keeps_records:  # the journal is in the store too
                 outcome.violations, outcome.details = list(map(without_records, outcome.violations)), []
+            # A scenario of `--schedule all` may miss for a harmless reason (its `excuse`), such as a job that ends
+            # first. NOT_TRIGGERED marks the run as such a miss.
             is_optional = any(one.is_optional and one.name == run.name for one in self.schedules)
             if is_optional and SCENARIOS[run.name].excuse and has_only_missed(run.name, result):
                 outcome.gaps = [NOT_TRIGGERED]

@@ -113,10 +113,12 @@ def generate_faults(
     timeouts_us = [one for one in profile.timeouts_us if one <= limit_us]
     stays_down = rng.chance(1, _STAYS_DOWN_ONE_IN) and profile.has_spare_broker and "kill" in kinds
     episodes = _Episodes(rng, profile, kinds, timeouts_us, hits_instances, stays_down)
+    # The arguments of a `Fault` are its kind, duration, start time, trigger and target. `remains` makes it permanent.
     faults = [Fault("kill", 0, None, episodes.step(), _HERE, remains=True)] if stays_down else []
     is_slow = max(timeouts_us, default=0) > _SHORT_TIMEOUT_US
     if (swarm := episodes.swarm()) is not None:
         faults += _episodes_of_seed(rng, swarm, is_slow)
+    # `draws` marks a fault as generated, and keeps its random choices the same when others are removed.
     return [replace(fault, draws=place).to_data() for place, fault in enumerate(faults)]
 
 
@@ -196,6 +198,7 @@ class _Episodes:
         """Return the episodes that the kinds allow."""
         hit, effects = self._at_step, by_effect(self._kinds)
         loses_broker = hit(CRASH, SILENCE)
+        # `repeat` takes the least and the most times, `mix` weights, and `sometimes(x, 1, 3)` is a chance of 1 in 3.
         follows = repeat(mix((steps.react, 2), (steps.follow_up, 1)), 0, 2)
         rows = [
             _Episode("broken-connections", 6, chain(hit(DISCONNECT), repeat(self._again, 0, 4)), (DISCONNECT,)),
@@ -209,6 +212,7 @@ class _Episodes:
             _Episode("any-faults", 3, chain(hit(*effects), repeat(steps.follow_up, 0, 2)), tuple(effects)),
         ]
         if self._stays_down:
+            # No second broker may fail, so only the clients' connections are hit.
             rows = [_Episode(one, 4, chain(hit(one), repeat(self._again, 0, 2)), (one,)) for one in (DISCONNECT, LAG)]
         table = [episode for episode in rows if effects.keys() & set(episode.effects)]
         if self._of_instances:
@@ -337,6 +341,8 @@ class _Episodes:
             anchor, anchored = self.step(), list[Fault]()
             for fault in faults:
                 trigger = fault.at_point
+                # A fault that waits neither for another fault nor for the application gets a delay from the anchor.
+                # That is the first fault's own trigger, or else a random step.
                 if trigger is None or not (trigger.after or trigger.point.startswith(APPLICATION)):
                     trigger = replace(anchor, delay_us=max(0, fault.begin_us - context.at_us))
                 elif not anchored:

@@ -1,8 +1,17 @@
-"""What the runs of an application share, and what one of them gets. It is plain data, for other processes.
+"""The inputs for testing a user's Kafka application: a `Plan` for all its runs, and a `Run` for each.
 
-A `Plan` is the same for all runs: the deployment, which describes the services, the cluster and the checks, and the
-function that performs a run. A `Run` has the seed and the faults of one. `Time` makes its cluster. A baseline is the
-output of a run without faults, and a scenario is a named fault that waits for a step of the application.
+`fencepost exec` starts the same application many times, each time against a new cluster and with other faults:
+
+    result = plan.run(Run("lost-ack", seed=7, faults=["lost-ack"]), NO_PROGRESS)
+    plan.store(result, "lost-ack")
+
+`Plan.run` makes a temporary directory and calls the plan's `perform`. That function gets a cluster from
+`Plan.new_cluster`, starts the application's programs (its services), injects the faults and checks the history. Plans
+and runs are sent to worker processes, so they hold no open resources.
+
+Some methods here only return a default, because they are hooks for subclasses. Those of `Time` run the application on
+another clock or cluster. Those of `Plan` help to shrink a failing run, which means to find a smaller run with the same
+failure.
 """
 
 import contextlib
@@ -26,19 +35,24 @@ from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.nemesis.generators.selection import ALL
 
+#: The name of a stored run's folder is cut to so many characters.
 _LONGEST_NAME = 100
 
 
 class Run(NamedTuple):
-    """One run.
+    """What differs between the runs of one plan.
 
-    faults: the arguments of `LiveCluster.inject`.
-    baseline: the outputs that it must repeat.
+    name: that of its fault schedule, such as "lost-ack".
+    faults: each is a line such as "kill leader orders-0 for 3s", an object of a schedule file, or a scenario, which is
+        a predefined group of faults. A scenario is given by its name, or as an `Occurrence`, which also says which
+        service it is to hit.
+    instances: at least so many processes of `service` are run. A rebalance needs two.
+    baseline: the output records of a run without faults, if this run must write the same.
     directory: a new one for the application's files.
     is_quiet: it is one of many, so its output is not shown, and Ctrl-C drops it instead of checking it.
-    committing: the groups that commit offsets in a run without faults.
-    only: the indexes of the instances that run, if the plan's `parts` allow fewer than all.
-    script: orders its input and further faults, if it is a run of a sweep.
+    committing: the consumer groups that commit offsets in a run without faults, and so are expected to here.
+    only: the indexes of the instances that are left after shrinking; empty for all.
+    script: a fixed order of input and further faults. Only the runs of `exec --sweep` have one.
     """
 
     name: str
@@ -54,7 +68,7 @@ class Run(NamedTuple):
 
     @property
     def service(self) -> str:
-        """The service that its scenario is aimed at, and that needs `instances`; or nothing."""
+        """The name of the service that the script or the first targeted scenario tests; empty if there is none."""
         if self.script is not None:
             return self.script.service
         return next((one.aim.service for one in self.faults if isinstance(one, Occurrence) and one.aim), "")
@@ -71,8 +85,13 @@ Perform = Callable[["Plan", Run, ProgressListener], ApplicationResult]
 
 @dataclass
 class Time:
-    """What depends on the time in which the application runs. This is real time; `harness.virtual` has the other."""
+    """Makes the clusters of a plan, and so decides on which clock the application runs.
 
+    This class gives a simulated cluster on the real clock. Subclasses give one in virtual time, one whose clock jumps
+    over idle periods, or real brokers.
+    """
+
+    #: Whether the clock jumps ahead while all programs are waiting.
     skips_waits: ClassVar[bool] = False
 
     def new_cluster(self, deployment: Deployment, run: Run, watch: ProgressListener) -> LiveCluster:
@@ -80,30 +99,36 @@ class Time:
         return DeployedCluster(deployment, run.seed, run.baseline, run.directory)
 
     def repeat(self, plan: "Plan", run: Run, run_directory: str | None) -> tuple[ApplicationResult, str | None]:
-        """Perform a stored run again. If runs are exact and the two differ, also return where they first do."""
+        """Perform the run that is stored in `run_directory` again.
+
+        Return the new result, and where it first differs from the stored one. That is always None here: runs on the
+        real clock are not expected to be identical.
+        """
         return plan.run(run, NO_PROGRESS), None
 
     def why_not(self, faults: Iterable[Mapping[str, Any]]) -> str | None:
-        """Return why its clusters cannot have one of these faults, or None."""
+        """Return why its clusters do not support one of these faults, or None. The simulated one supports all."""
         return None
 
     def shared_file(self) -> str | None:
-        """Return a file that the runs so far are known to have used outside their own directories."""
+        """Return a file through which one run may affect the next, if one is known. This class tracks no files."""
         return None
 
 
 @dataclass(frozen=True)
 class Plan:
-    """How an application is run.
+    """What all runs of an application share.
 
-    output: the file descriptor that gets the standard output of its commands; None shows nothing.
-    is_aimed: each scenario is run for the work of each service and group.
-    draw_from: as `--faults`.
+    deployment: what the user has configured: the services' commands, the cluster, the input, the checks (`expected`)
+        and where runs are stored.
+    output: the file descriptor that gets the standard output of the commands; None shows nothing.
+    is_aimed: a scenario is run once for each service and consumer group. Otherwise it hits whichever acts first.
+    draw_from: the kinds from which random faults are generated, as `--faults` names them.
     name: the prefix of its stored runs.
-    is_exact: a run is a function of the plan and the `Run`, so that one repetition proves something.
-    hits_instances: generated faults may kill, stop and pause the application.
-    longest_timeout_us: generated faults outlast the clients' timeouts up to this one.
-    reduced_rules: the failures of only so many rules are repeated and shrunk; None for all.
+    is_exact: runs are deterministic, as in virtual time, so the same `Run` always gives the same history.
+    hits_instances: random faults may kill, stop and pause the application, and not only the brokers.
+    longest_timeout_us: random faults outlast the clients' timeouts up to this one.
+    reduced_rules: one failure is repeated and shrunk for each violated rule, up to so many rules; None for all.
     """
 
     deployment: Deployment
@@ -125,11 +150,12 @@ class Plan:
 
     @property
     def minds_load(self) -> bool:
-        """Whether the time of a run passes while it waits for a CPU."""
+        """Whether a busy machine can spoil a run, because the application's timers go on while it waits for a CPU."""
         return not (self.is_exact or self.time.skips_waits)
 
     def new_cluster(self, run: Run, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run, not yet started. Raises InputError."""
+        # A script may let failed services restart, and extend the timeout.
         deployment = self.deployment if run.script is None else run.script.applied_to(self.deployment)
         return self.time.new_cluster(deployment.with_instances(run.instances, run.service), run, watch)
 
@@ -142,20 +168,28 @@ class Plan:
             return self.perform(self, run._replace(directory=Path(directory)), watch)
 
     def symptom(self, violation: Mapping[str, Any]) -> tuple[str, ...]:
-        """Return what a smaller exact run must keep of a violation, to be the same failure."""
+        """Return what shrinking must preserve of a violation in a deterministic run. By default, only its rule."""
         return (violation["rule"],)
 
     def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
-        """Return the sets of instances that may break a rule without the others, by their names, the smallest first."""
+        """Return the subsets of instances with which shrinking should try to violate `rule`. By default, none.
+
+        Each is a name and a value for `Run.only`. The smallest comes first.
+        """
         return {}
 
     def errors_in(self, result: ApplicationResult) -> list[dict[str, Any]]:
-        """Return the errors that brokers sent in a run and that a fault `fail` can send too, as its fields."""
+        """Return the run's error responses that shrinking may inject in place of their causes. By default, none.
+
+        Each is given as the fields of a fault of the kind `fail`, which makes a broker answer with an error.
+        """
         return []
 
     def store(self, result: ApplicationResult, name: str) -> None:
         """Store a run under the name of its schedule."""
-        deployment, folder = self.deployment, re.sub(r"[^\w.-]", "-", f"{self.name}-{name}")[:_LONGEST_NAME]
+        deployment = self.deployment
+        folder = re.sub(r"[^\w.-]", "-", f"{self.name}-{name}")[:_LONGEST_NAME]
+        # `subject` identifies this test, so that the stored run of another test with the same name is not replaced.
         checks = repr((deployment.cluster, deployment.expected))
         subject = without_secrets(json.dumps([os.getcwd(), deployment.command_lines(), checks]))
         result.store(deployment.store, folder, deployment.keeps_records, subject)

@@ -129,7 +129,9 @@ def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, Appli
     """Perform a run. If its scenario came too late to happen, aim at a much earlier occurrence, and then the first."""
     result = plan.run(run, watch)
     for one in [one for one in run.faults if isinstance(one, Occurrence)]:
-        others = [one._replace(number=n) for n in sorted({1 + (one.number - 1) // 3, 1} - {one.number}, reverse=True)]
+        after_a_third = 1 + (one.number - 1) // 3
+        earlier = sorted({after_a_third, 1} - {one.number}, reverse=True)
+        others = [one._replace(number=number) for number in earlier]
         if one.aim and one.aim.group and one.aim.group not in (group.name for group in profile_of(result).groups):
             # The group has a new name in each run, so only its topics and instances can stand for it.
             others = [one._replace(number=1, aim=one.aim._replace(group=None))]
@@ -143,6 +145,7 @@ def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, Appli
 def why_not_applicable(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = True) -> str | None:
     """Return why a scenario cannot apply to an application that sends these requests, or None."""
     scenario = SCENARIOS[name]
+    # The cluster may not support a kind of fault. A dummy layout of one broker and one instance shows the kinds.
     if why := plan.time.why_not(scenario.faults(Layout([1], [0]))):
         return why
     if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
@@ -175,7 +178,8 @@ class ScheduleRunner:
 
     def run_without_faults(self, script: Script | None = None) -> Outcome:
         """Run once, or twice for a baseline, and fill `reference`. Return the last run, which is stored if it fails."""
-        twin, names = None, [BASELINE] * 2 if self.plan.needs_baseline else [NO_FAULTS]
+        twin = None  # the outputs of the previous run, with which the next must agree
+        names = [BASELINE] * 2 if self.plan.needs_baseline else [NO_FAULTS]
         for number, name in enumerate(names, 1):
             title = f"run {number} of 2 without faults" if self.plan.needs_baseline else "a first run without faults"
             with self._timed(name, title) as (outcome, watch):
@@ -236,7 +240,11 @@ class ScheduleRunner:
         return self.plan.is_aimed and most > 1
 
     def _needs_reference(self, schedules: Sequence[Schedule]) -> bool:
-        """Whether a run without faults is still to come."""
+        """Whether a run without faults is still to come.
+
+        It gives the baseline output. A scenario needs it to count the occurrences of its step (seed 1 just takes the
+        first), to find the services and groups, or to learn the clients' timeouts.
+        """
         if self.reference.profile is not None:
             return False
         return self.plan.needs_baseline or any(
@@ -249,6 +257,7 @@ class ScheduleRunner:
         """Run without faults, and return that run if the others cannot build on it."""
         first = self.run_without_faults()
         assert first.result is not None
+        # After UNKNOWN, a service may not have shown its work, and its scenarios would wrongly seem not to apply.
         may_lack_work = any(gap.kind.reported != GapKind.ENVIRONMENT for gap in first.result.run.gaps)
         is_useless = (
             self.plan.needs_baseline or first.result.is_interrupted or (self._has_several_aims and may_lack_work)
@@ -261,10 +270,12 @@ class ScheduleRunner:
             return None
         scenario, knows_habits = SCENARIOS[schedule.name], any(one.verdict == "valid" for one in earlier)
         is_costly = scenario.requires in (GROUPS, TRANSACTIONS) or scenario.deletes_input
+        # The requests seen so far are trusted only after a valid run. Otherwise assume that it may send any.
         apis = self._used_apis if is_costly and knows_habits else _ALL_APIS
         return why_not_applicable(schedule.name, self.plan, apis, self._has_spare_broker)
 
     def _why_not_applicable(self, schedule: Schedule) -> str | None:
+        """Return a harmless reason why a scenario was run and did not happen, or None if that leaves it UNKNOWN."""
         scenario = SCENARIOS[schedule.name]
         is_excused = scenario.deletes_input or schedule.title in self._finished
         return why_not_applicable(schedule.name, self.plan, self._used_apis) or (

@@ -2,6 +2,10 @@
 
 They keep only the faults near the violation, or fewer instances of the application. Or they begin the faults earlier,
 or replace them by the error responses that they caused.
+
+A fault is an object of a schedule file. It begins at a time (`at_us`), or at a step of the application such as its
+third commit (`at_point`). Its target is a fixed node, or a role such as `here`, the broker that served that step. The
+history has an `Injected` event for each fault that happened, with its index, its real time and its node.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -46,12 +50,15 @@ def with_fewer_instances(
 
     The steps of the others are gone, so each fault gets the time at which it began, and the node that its step chose.
     """
-    hosts, from_us = Facts.of(result.run.header).hosts, result.data["application"]["faults_from_us"]
+    hosts = Facts.of(result.run.header).hosts  # the node id of each instance
+    from_us = result.data["application"]["faults_from_us"]  # `at_us` counts from here
+    # Old node id -> new one, or None if the instance is removed.
     new_ids: dict[int | None, int | None] = dict.fromkeys(hosts)
     new_ids.update((hosts[old], hosts[new]) for new, old in enumerate(instances))
     fixed = {}
     for index, event in _injected(result.events).items():
-        if index < len(faults) and (event.node not in hosts or new_ids[event.node] is not None):
+        hit_removed_instance = event.node in hosts and new_ids[event.node] is None
+        if index < len(faults) and not hit_removed_instance:
             fault = fixed[index] = {name: value for name, value in faults[index].items() if name != "at_point"}
             fault["at_us"] = event.time_us - from_us
             if event.node is not None and fault.get("target", {}).get("role") in _RELATIVE:
@@ -75,6 +82,7 @@ def as_errors(faults: Faults, errors: Iterable[Mapping[str, Any]]) -> Faults:
         return []
     start_us = min(one["at_us"] for one in faults)
     when = {"at_us": start_us, "duration_us": max(one["at_us"] + one["duration_us"] for one in faults) - start_us}
+    # `draws` numbers the random stream of a generated fault. The new faults get unused numbers.
     first = 1 + max(one.get("draws", 0) for one in faults)
     return [{"kind": "fail", **when, **fields, "draws": number} for number, fields in enumerate(errors, first)]
 

@@ -116,6 +116,7 @@ def _guesses(one: Attempt, result: ApplicationResult, violation: dict[str, Any])
     near = near_violation(violation, result.events)
     for name, instances in one.plan.parts(one.run, one.rule).items():
         fixed = with_fewer_instances(one.run.faults, result, instances)
+        # First with only the faults near the violation, then with all.
         for kept in (near, fixed):
             places = [place for place, index in enumerate(fixed) if index in kept]
             yield Smaller(_written(without(_read(fixed.values()), places)), instances, name)
@@ -160,6 +161,8 @@ def reduce_failure(failure: Attempt, budget_s: float, shrinks: bool, watch: Prog
 
 
 class _Search:
+    """Repeats one failure and shrinks it. `result` always has the smallest failing run so far."""
+
     def __init__(
         self,
         failure: Attempt,
@@ -174,7 +177,7 @@ class _Search:
         self._best = Tried(None, [], "", None)
         self._symptom: tuple[str, ...] | None = None
         self._original = failure.repeats
-        self._failed_to_fail: list[Smaller] = []
+        self._passed: list[Smaller] = []
         faults = list(self._run.faults)
         self.result = Reduced(failure.rule, self._run.seed, len(faults), faults, failure.repeats)
         self.result.is_exact = self._plan.is_exact
@@ -197,7 +200,10 @@ class _Search:
 
     @property
     def _tries(self) -> int:
-        """The original failure counts for the rate, but not a rate of 1: three repeats cannot show that."""
+        """How often a schedule is run, so that a failure is overlooked with a chance of about `_RISK`.
+
+        The failure rate is estimated by Laplace's rule, which never gives 1: three repeats cannot show that.
+        """
         if self._plan.is_exact:
             return 1
         rate = (self.result.returned + 1) / (self.result.repeats + 2)
@@ -219,6 +225,7 @@ class _Search:
             self._first_failing([Smaller(moved_to_front(self.result.faults), self._run.only)])
 
     def _remove_faults(self, schedule: Faults, most: float = math.inf) -> None:
+        """Search for a smaller subset that still fails. `minimise` proposes the lists of indexes to keep."""
         faults, only = _read(schedule), self._run.only
 
         def first_failing(lists: Iterable[list[int]]) -> int | None:
@@ -230,8 +237,13 @@ class _Search:
         """It may take several faults to make the brokers send an error. A fault `fail` does it alone."""
         faults, errors = _read(self.result.faults), as_errors(self.result.faults, self._best.errors)
         fewer = len(faults) - 1
-        beside = [[], *(_written(without(faults, [place])) for place in range(len(faults)) if fewer > 1)]
-        candidates = [Smaller([*one, *errors], self._run.only) for one in beside if fewer and errors]
+        if not (fewer and errors):
+            return
+        # Try the errors alone, and then beside each single fault if that can still give a shorter schedule.
+        beside: list[Faults] = [[]]
+        if fewer > 1:
+            beside += [_written(without(faults, [place])) for place in range(len(faults))]
+        candidates = [Smaller([*one, *errors], self._run.only) for one in beside]
         if (place := self._first_failing(candidates, fewer)) is not None:
             self._remove_faults(candidates[place].faults, fewer)
 
@@ -243,7 +255,7 @@ class _Search:
         def attempts() -> Iterator[Attempt]:
             for position, one in enumerate(candidates):
                 # The run without faults has passed, and another has not become more likely to fail.
-                if one.faults and one not in self._failed_to_fail:
+                if one.faults and one not in self._passed:
                     run = self._run._replace(faults=one.faults, only=one.only)
                     name = run.name.removesuffix(SHRUNK) + SHRUNK if len(one.faults) <= most else None
                     for _ in range(self._tries):
@@ -256,6 +268,7 @@ class _Search:
         for number, tried in enumerate(self._tried(attempts())):
             position, one = begun[number]
             if tried is not None and tried.violation is not None:
+                # One stored run is deleted: this one, or the previous best if this one replaces it.
                 surplus = tried.run_directory
                 if found is None and len(one.faults) <= most:
                     self._best, self._run, self.result.faults = tried, self._run._replace(only=one.only), one.faults
@@ -263,8 +276,8 @@ class _Search:
                 found = position if found is None else found
                 if surplus is not None and surplus not in (self._original, self.result.run_directory):
                     shutil.rmtree(surplus, ignore_errors=True)
-            elif found is None and (number + 1) % self._tries == 0:
-                self._failed_to_fail.append(one)
+            elif found is None and (number + 1) % self._tries == 0:  # it has passed its last try
+                self._passed.append(one)
         return found
 
     def _tried(self, attempts: Iterable[Attempt]) -> Iterator[Tried | None]:

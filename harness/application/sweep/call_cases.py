@@ -37,13 +37,18 @@ def of_calls(target: Target) -> Iterator[Case]:
                     is_required=place == "1",
                 )
                 if place == "1" and blow.column == RETRIABLE_LONG:
+                    # Also kill or stop the service while its calls are being refused.
                     yield from target.ends_during(name, blow, occurrence)
 
 
 def _occurrences(target: Target, dependency: str) -> dict[str, int]:
-    """Return the calls for the first record, and the last before a write or a commit, which may end a transaction."""
+    """Choose the calls to fail: those for the first record, and the last before a write or a commit to Kafka.
+
+    That last one may end a database transaction. The result maps a name ("1", "2", ..., "last") to the call's number,
+    counted from the moment at which a run schedules its faults.
+    """
     watched, own = target.watched, target.deployment.numbers_of(target.name)
-    since_us = watched.course.disturbed_us or 0
+    since_us = watched.course.disturbed_us or 0  # that moment; 0 if Fencepost writes no input (no feed)
     every = [
         one
         for one in watched.events
@@ -55,7 +60,8 @@ def _occurrences(target: Target, dependency: str) -> dict[str, int]:
     calls = [one for one in counted if since_us or (work and one.index > work[0].index)]
     if not calls:
         return {}
-    about, early = watched.data["application"], len(counted) - len(calls)
+    about = watched.data["application"]  # has the numbers of records that it read and wrote
+    early = len(counted) - len(calls)
     per_record = math.ceil(len(every) / max(1, about["fetched"] or about["acknowledged"]))
     found = {str(place): early + place for place in range(1, min(per_record, _MOST_CALLS, len(calls)) + 1)}
     ends = (one.index for one in work if one.type == INVOKE and not isinstance(one, AppFetch))

@@ -1,4 +1,9 @@
-"""One case of a sweep: its place in the grid, its run, and what that run must show to count."""
+"""One case of a sweep: its place in the grid, its run, and what that run must show to count.
+
+A sweep (`exec --sweep`) fails each step of a user's service in each way, with one short run for each case. The results
+form a grid. For example, `billing/Produce:invoices/final-once` is the case in which one Produce request of the service
+billing, for the topic invoices, gets an error that clients do not retry.
+"""
 
 from dataclasses import dataclass
 from enum import Enum, IntEnum, StrEnum, auto
@@ -25,6 +30,8 @@ class Row(NamedTuple):
 #: The case in which a step fails for long with an error that a client retries.
 RETRIABLE_LONG = "retriable-long"
 #: What can become of a request or a call: each heading with its two cases.
+#: The first four are classes of errors, sent once or for a long time. An "applied" error comes although the request has
+#: taken effect. The last three hit the service's process just before or after the step.
 COLUMNS = {
     "retriable": ("retriable-once", RETRIABLE_LONG),
     "applied": ("applied-once", "applied-long"),
@@ -40,10 +47,15 @@ COLUMNS = {
 class Proof(Enum):
     """What a run must show, besides its faults and work after them."""
 
+    #: A partition went to another instance of the service.
     MOVE = auto()
+    #: It came back to an earlier owner.
     RETURN = auto()
+    #: The service fetched from a partition that was added.
     NEW_PARTITION = auto()
+    #: The partition had uncommitted records when it moved.
     BACKLOG = auto()
+    #: The unusual record, such as a tombstone, was written.
     UNUSUAL_INPUT = auto()
 
 

@@ -54,6 +54,8 @@ class Cell:
             return State.NOT_RUN
         if outcome.verdict != "unknown":
             return State.PASSED if outcome.verdict == "valid" else State.FAILED
+        # Gaps are the reasons for UNKNOWN. Two are harmless: the fault was not triggered, or the run met a known bug of
+        # a client library that the user accepts with `--accept`.
         if not is_by_chance(outcome.gaps, OF_SCENARIOS):
             return State.UNKNOWN
         return State.ACCEPTED if is_accepted(outcome.gaps) else State.NOT_REACHED
@@ -88,7 +90,8 @@ class Task(NamedTuple):
 
 def run_case(task: Task) -> SeedOutcome:
     """Perform and check the run of a case. Raises InputError."""
-    (plan, case, keeps_all), began_s, cpu_s = task, time.monotonic(), time.process_time()
+    plan, case, keeps_all = task
+    began_s, cpu_s = time.monotonic(), time.process_time()
     with ending_cleanly():
         result = plan.run(run := case.run, NO_PROGRESS)
         if was_late := result.verdict == "unknown" and was_only_late(result.run.gaps):
@@ -102,6 +105,7 @@ def run_case(task: Task) -> SeedOutcome:
     outcome = outcome_of(run, result)
     outcome.gaps = [missed] if missed else sorted(outcome.gaps, key=lambda gap: gap.kind != GapKind.ACCEPTED)
     outcome.extra |= {
+        # The sweep's second round fails the requests that this fault has provoked.
         "requests": [one for one in requests_in(result) if one.times and one.is_before_work],
         "restarts": result.course.restarts,
         "repeated_for_load": was_late,
@@ -114,7 +118,7 @@ def run_case(task: Task) -> SeedOutcome:
 
 
 def _why_missed(case: Case, result: ApplicationResult) -> Gap | None:
-    """A violation or any other gap counts, whether or not the fault has hit."""
+    """Return why the case was not reached, or None. A violation or another reason for UNKNOWN takes precedence."""
     if result.verdict == "invalid" or any(gap.kind.reported != GapKind.FAULT_MISSED for gap in result.run.gaps):
         return None
     why = why_not_reached(case, result)

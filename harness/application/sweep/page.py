@@ -1,4 +1,9 @@
-"""The grid of a sweep as a page in the store. Its cells open the reports of their runs."""
+"""Writes the results of `exec --sweep` as an HTML page beside the stored runs.
+
+A sweep fails each request of an application in each way, one run for each case. Its grid has a row for each request and
+a column for each way. A cell is a case with its result, and links to the report of its run. `causes` groups the
+failures that probably come from one mistake. This module only collects the data; `sweep.js` draws it in the browser.
+"""
 
 import os
 from pathlib import Path
@@ -13,6 +18,7 @@ from fencepost.harness.runtime.output_files import OutputKind, output_file
 from fencepost.harness.terminal.output import report_file
 
 _TITLE = "Fencepost sweep"
+#: An existing file is overwritten only if it matches this pattern.
 _PAGE = OutputKind("the page of a sweep", rb"(?s)<!DOCTYPE html>.*?<title>" + _TITLE.encode() + rb"</title>")
 
 

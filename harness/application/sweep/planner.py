@@ -1,7 +1,15 @@
-"""Derives the cases of a sweep from what the application has done.
+"""Decides which cases `exec --sweep` runs, from the requests that the application has been seen to send.
 
-The first round has what a run without faults shows at work. The second has the requests that the application sends
-only at its start or under a fault, each together with a case of the first round that has provoked it.
+A case is one short run in which one step of one service fails in one way, such as a lost response to Produce. The
+modules `*_cases` build them for a `Target`: a service with what it did in a run without faults (`watched`).
+
+The first round fails the requests of normal work, and adds restarts, rebalances, unusual input and broker faults. Other
+requests are sent only at the start or after a fault, such as FindCoordinator. The second round fails each of those, on
+top of a first-round case that has provoked it: its cause. A `Cell` is a case with its result and the requests that it
+saw.
+
+A feed is input that Fencepost writes during the run. A baseline is the output of the run without faults, if other runs
+must repeat it. `never` has the kinds of unusual input that the user has ruled out.
 """
 
 from collections.abc import Iterator, Sequence
@@ -60,6 +68,7 @@ class Planner:
         """
         known = {one.key for one in self.requests if self._is_at_work(one)}
         causes = [one for one in cells if one.state is State.PASSED and self._takes_faults(one.case)]
+        # Each request is covered once, in the first way that reaches it: a restart, the first start, or another fault.
         yield from self._provoked([one for one in causes if one.case in self.restarts], known)
         for request in self.requests:
             if request.key not in known and self._plan.deployment.feeds:
@@ -92,6 +101,7 @@ class Planner:
         return limits + [f"service {name} (it sent no request)" for name in idle]
 
     def _provoked(self, causes: Sequence[Cell], known: set[tuple[str, str]]) -> Iterator[Case]:
+        """Yield the cases of the requests that these causes have provoked, unless `known`. Add them to `known`."""
         for cause in causes:
             for request in cause.requests:
                 if request.service == cause.case.row.service and request.key not in known:
@@ -99,10 +109,13 @@ class Planner:
                     yield from request_cases.under(self._targets[request.service], request, cause.case)
 
     def _takes_faults(self, case: Case) -> bool:
+        """Whether a further fault can be checked. It cannot if the case's input has made a needed baseline useless."""
         return case.run.baseline is not None or not self._plan.needs_baseline
 
     def _is_at_work(self, request: Request) -> bool:
         """Whether the service sends it while it has input, without being provoked."""
+        # `times` counts from the end of the warm-up. One read, write or commit is enough. Any other request must recur;
+        # without a feed there is no warm-up, and it only has to come before the end of the work.
         if request.title in request_cases.WORK:
             return request.times > 0
         return request.times > 1 if self._plan.deployment.feeds else request.is_before_work

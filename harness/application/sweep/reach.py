@@ -37,13 +37,17 @@ def why_not_reached(case: Case, result: ApplicationResult) -> str | None:
         return "the scenario did not happen"
     assert case.run.script is not None
     planned = len(case.run.faults) + sum(len(step.faults) for step in case.run.script.steps)
+    # Each fault waits for a request of the service. One that was not injected has waited in vain.
     if len(injected_faults(events)) < max(planned, len(result.run.spec.faults or ())):
         return "the service did not take that step"
     if Proof.UNUSUAL_INPUT in case.proofs and course.unusual is None:
         return "the feed is too short to put two suitable records into one partition at once"
     hits_us = [event.time_us for event in events if isinstance(event, Injected) and event.error is None]
-    # A scenario begins at the service's work. Its later faults may outlast that.
-    hit_us = (min if course.scenarios and case.under is None else max)(hits_us, default=course.disturbed_us or 0)
+    # Work must follow the last fault. For a scenario, a predefined series of faults, the first is enough, because the
+    # later ones may outlast the work. That does not hold if the case adds its own fault to a scenario (`under`).
+    is_plain_scenario = course.scenarios and case.under is None
+    first_or_last = min if is_plain_scenario else max
+    hit_us = first_or_last(hits_us, default=course.disturbed_us or 0)
     work = [event for event in work_in(result) if event.instance in own]
     later = [event for event in work if event.time_us >= hit_us]
     if not later:
@@ -56,6 +60,10 @@ def why_not_reached(case: Case, result: ApplicationResult) -> str | None:
 
 
 def _why_not_moved(case: Case, events: Sequence[Event], own: Sequence[int]) -> str | None:
+    """Check that a partition went to the instance that joined late, or came back from it, if the case needs that.
+
+    own: the instances of the service. The last is the one that joined late.
+    """
     if Proof.MOVE not in case.proofs and Proof.RETURN not in case.proofs:
         return None
     moves = Moves(own)
@@ -73,6 +81,7 @@ def _why_not_moved(case: Case, events: Sequence[Event], own: Sequence[int]) -> s
 
 
 def _had_backlog(move: Move, events: Sequence[Event]) -> bool:
+    """Whether the partition's end was beyond its group's committed offset when it moved."""
     end = committed = 0
     for event in events[: move.assignment.index]:
         is_early = event.time_us <= move.assignment.time_us - _HANDOVER_US

@@ -46,15 +46,18 @@ def at_work(target: Target, request: Request) -> Iterator[Case]:
     is_commit = WORK.get(request.title) is Area.COMMIT and bool(target.deployment.feeds)
     period_us = target.commit_period_us(request.subject) if is_commit else None
     for blow in _blows(target, request, target.hosts()):
+        # The fallback hits the first occurrence, and is run if the chosen one never comes.
         instances = blow.instances if is_work else 1
         run, fallback = (
             target.run_at_work([blow.aimed(target.hosts(instances), number)], instances) for number in (occurrence, 1)
         )
         if is_commit and blow.area is Area.RESTART:
+            # A kill or a stop at a commit loses records only if some are unprocessed, so give the service a backlog.
             run = target.run(scripts.busy([blow.aimed(target.hosts(), 1 if period_us else occurrence)], period_us))
         case = replace(_case(request, blow, run), fallback=fallback)
         yield replace(case, likelihood=blow.likelihood, is_required=True) if is_work else case
         if request.title == "Produce" and blow.column == RETRIABLE_LONG:
+            # Also kill or stop the service while its writes are being refused.
             yield from target.ends_during(request.subject, blow)
 
 
@@ -73,6 +76,7 @@ def under(target: Target, request: Request, cause: Case) -> Iterator[Case]:
 
 
 def _with_fault(run: Run, fault: Fault) -> Run:
+    """Return the run with one more fault, which is scheduled with its first disturbance, or else at its start."""
     assert run.script is not None
     steps = list(run.script.steps)
     for place, step in enumerate(steps):
@@ -88,6 +92,11 @@ def _case(request: Request, blow: Blow, run: Run) -> Case:
 
 
 def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[Blow]:
+    """Yield each way to fail a request that one of these hosts sends.
+
+    A `Blow` has its name, a description, the area of the service's code that it tests, the fault, and the event that
+    triggers the fault. `target.long_us` outlasts the clients' timeouts.
+    """
     before, answered = f"{SENDING}:{request.name}", f"{ANSWERED}:{request.name}"
     # Most responses to Fetch are empty.
     fetched = f"fetched:{request.subject}"
@@ -97,10 +106,9 @@ def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[B
         fault = error.fault() | {"peers": list(hosts)} | ({"subject": request.subject} if request.subject else {})
         what = f"{request.name} {'takes effect and ' if error.is_applied else ''}gets {error.error}"
         is_retried = error.error_class is ErrorClass.RETRIABLE
-        once, likelihood = (
-            fault | {"times": 1, "duration_us": long_us},
-            Likelihood.LOW if is_retried else Likelihood.HIGH,
-        )
+        once = fault | {"times": 1, "duration_us": long_us}
+        # How likely the case finds a mistake. The client library hides a single retriable error.
+        likelihood = Likelihood.LOW if is_retried else Likelihood.HIGH
         yield Blow(f"{heading}-once", f"{what} once", area, once, before, likelihood)
         time_us = max(long_us, _DELIVERY_US + BEYOND_US) if is_retried and request.title == "Produce" else long_us
         lasting = fault | {"duration_us": time_us, "delay_us": time_us // _MOST_RETRIES}
@@ -115,6 +123,7 @@ def _blows(target: Target, request: Request, hosts: Sequence[int]) -> Iterator[B
 
 
 def _one_of_each_class(errors: Sequence[ErrorCase], seed: int) -> dict[str, ErrorCase]:
+    """Let the seed choose one error of each class. Those that come after the request took effect are "applied"."""
     classes: dict[str, list[ErrorCase]] = {}
     for error in errors:
         classes.setdefault("applied" if error.is_applied else error.error_class, []).append(error)

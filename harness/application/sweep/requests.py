@@ -2,6 +2,9 @@
 
 A sweep then tries each of them with each error that Kafka can give it. The counts come from the tallies that the
 cluster keeps for each instance and kind of request.
+
+`title` is the name of the API, and `subject` the topic or the group. A tally has the number of such requests, the time
+of the first, and the last one with its response.
 """
 
 from collections.abc import Sequence
@@ -48,6 +51,7 @@ def requests_in(result: ApplicationResult) -> list[Request]:
     for sender, tally in sorted(course.requests.items(), key=lambda item: (item[1].last.api.key, item[0].subject)):
         if tally.last.api.name in LOGIN_REQUESTS or (sender.request == "Fetch" and not sender.subject):
             continue
+        # The tally as it was at the end of the warm-up, before any fault.
         early = course.early_requests.get(sender)
         request = Request(
             service=course.deployment.instances[sender.instance].name,
@@ -58,6 +62,7 @@ def requests_in(result: ApplicationResult) -> list[Request]:
             is_answered=tally.response is not None,
             errors=possible_cases(tally.last, result.run.spec.mode),
         )
+        # Of several instances of a service, the busiest counts.
         found[request.key] = max(found.get(request.key, request), request, key=lambda one: one.times)
     return list(found.values())
 

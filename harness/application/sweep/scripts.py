@@ -1,7 +1,15 @@
-"""The order of input and faults in the runs of a sweep.
+"""The order of input and faults in each kind of run of `fencepost exec --sweep`.
 
-A service first works and commits, as it has in production. The fault then finds it with records in hand, and the
-last of the input comes after the recovery.
+A sweep tests a user's service with many short runs, each with one disturbance. What a fault finds depends on the state
+that it meets, such as an idle consumer or one with a backlog. So each function here returns a script: the steps that
+the harness takes one after another, writing input, injecting faults and waiting.
+
+Most scripts have three parts. The service first processes and commits some input, as it has in production. Then INJECT
+schedules the faults. They usually wait for a request of the service, which the next input provokes. The last input
+comes after the faults, to show that the service works again.
+
+An amount of input is given as a time at the user's input rate: 2 s at 10 records per second are 20 records. FEED writes
+it at that rate, RUSH five times as fast, and BURST all at once.
 """
 
 from collections.abc import Sequence
@@ -11,62 +19,78 @@ from fencepost.harness.application.deployment.script import Action, Step
 
 _SECOND_US = 1_000_000
 
-_DRAIN, _SETTLE, _JOIN, _AWAIT_MOVE = map(Step, (Action.DRAIN, Action.SETTLE, Action.JOIN, Action.AWAIT_MOVE))
+#: Wait until the consumer groups have committed all input so far.
+_DRAIN = Step(Action.DRAIN)
+#: Wait until the faults have begun and ended.
+_AWAIT_FAULTS = Step(Action.SETTLE)
+#: Start one more instance of the service, which causes a rebalance.
+_JOIN = Step(Action.JOIN)
+#: Wait until a partition has been assigned to a new owner.
+_AWAIT_MOVE = Step(Action.AWAIT_MOVE)
 _BATCH = Step(Action.BURST, 2 * _SECOND_US)
 _WARM_UP = (_BATCH, _DRAIN)
-#: It is longer than the default of auto.commit.interval.ms.
+#: Input for longer than the default of auto.commit.interval.ms, so that a commit falls into it.
 _STEADY = Step(Action.FEED, 6 * _SECOND_US)
+#: A little more input, to see that the service still works.
 _TAIL = Step(Action.RUSH, 3 * _SECOND_US)
-_PILE = Step(Action.BURST, 12 * _SECOND_US)
-#: It takes as long as the default of heartbeat.interval.ms, within which a member learns of a rebalance.
+_BACKLOG = Step(Action.BURST, 12 * _SECOND_US)
+#: Keeps a backlog up for 3 s, the default of heartbeat.interval.ms, within which a member learns of a rebalance.
 _SURGE = Step(Action.RUSH, 15 * _SECOND_US)
 
 
 def around(faults: Sequence[Any] = ()) -> list[Step]:
     """Return the steps for faults that hit a service at work."""
-    return [*_WARM_UP, Step(Action.INJECT, faults=faults), _BATCH, _STEADY, _SETTLE, _TAIL]
+    return [*_WARM_UP, Step(Action.INJECT, faults=faults), _BATCH, _STEADY, _AWAIT_FAULTS, _TAIL]
 
 
 def busy(faults: Sequence[Any], period_us: int | None) -> list[Step]:
-    """Return the steps for faults at a commit, which is to come while records of each partition are in hand.
+    """Return the steps for faults at an offset commit, while fetched records are still unprocessed.
 
-    period_us: that of the commits, if a timer makes them.
+    period_us: the interval of the commits, if a timer makes them. The backlog is then written just before the next.
     """
     timer = [Step(Action.AWAIT_TIMER, period_us=period_us)] if period_us else []
-    return [*_WARM_UP, *timer, Step(Action.INJECT, faults=faults), _PILE, _TAIL, _SETTLE, _TAIL]
+    return [*_WARM_UP, *timer, Step(Action.INJECT, faults=faults), _BACKLOG, _TAIL, _AWAIT_FAULTS, _TAIL]
 
 
 def behind(faults: Sequence[Any]) -> list[Step]:
     """Return the steps for faults that need a backlog."""
-    return [*_WARM_UP, Step(Action.INJECT, faults=faults), _PILE, _SURGE, _SETTLE, _TAIL]
+    return [*_WARM_UP, Step(Action.INJECT, faults=faults), _BACKLOG, _SURGE, _AWAIT_FAULTS, _TAIL]
 
 
 def flooded(amount_us: int) -> list[Step]:
     """Return the steps in which so much input comes at once."""
+    # INJECT without faults only marks the moment at which the disturbance begins.
     return [*_WARM_UP, Step(Action.INJECT), Step(Action.BURST, amount_us), _DRAIN, _TAIL]
 
 
 def moving(has_backlog: bool, leaving: Sequence[Any]) -> list[Step]:
-    """Return the steps in which another instance takes partitions.
+    """Return the steps for a rebalance in which a new instance takes over partitions.
 
-    leaving: the faults that stop it again, so that they return; or none.
+    has_backlog: the partitions move while they have unprocessed records. Otherwise the service is idle.
+    leaving: the faults that stop the new instance for good, so that the partitions move back; or none.
     """
 
     def move(cause: Step) -> list[Step]:
         if has_backlog:
-            return [_PILE, cause, _PILE, _SURGE, _AWAIT_MOVE, _TAIL]
+            return [_BACKLOG, cause, _BACKLOG, _SURGE, _AWAIT_MOVE, _TAIL]
         return [_DRAIN, cause, _AWAIT_MOVE, _BATCH, _TAIL]
 
-    return [*_WARM_UP, *move(_JOIN), *(move(Step(Action.LEAVE, faults=leaving)) if leaving else ())]
+    back = move(Step(Action.LEAVE, faults=leaving)) if leaving else []
+    return [*_WARM_UP, *move(_JOIN), *back]
 
 
 def moving_without_feed(leaving: Sequence[Any]) -> list[Step]:
-    """Like `moving`, for input that is all there at the start."""
+    """Like `moving`, for input that is all there at the start. The new instance joins after the first fetch."""
     back = [Step(Action.LEAVE, faults=leaving)] if leaving else []
     return [Step(Action.AWAIT_WORK), _JOIN, _AWAIT_MOVE, *back]
 
 
 def growing(has_backlog: bool, faults: Sequence[Any]) -> list[Step]:
-    """Return the steps for a new partition, which gets records before the service knows it, or only afterwards."""
+    """Return the steps in which `faults` add a partition to an input topic.
+
+    The fault lasts while the service may not know the partition. HEAL ends it once the partition is assigned.
+
+    has_backlog: the partition gets records before it is assigned, and not only afterwards.
+    """
     early = [_STEADY] if has_backlog else []
     return [*_WARM_UP, Step(Action.INJECT, faults=faults), *early, _AWAIT_MOVE, Step(Action.HEAL), _STEADY]

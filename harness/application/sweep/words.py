@@ -19,8 +19,9 @@ MARKS = {
     State.ACCEPTED: "a",
     State.PASSED: ".",
 }
+#: For the legend: what the two marks under a heading stand for.
 PAIRS = "once, long; lost, late; before, after"
-_TITLE, _REST = 28, 49
+_TITLE_WIDTH, _MARKS_WIDTH = 28, 49
 _SHORT = {"retriable": "retry", "abortable": "abort"}
 _HEADINGS = {_SHORT.get(heading, heading): pair for heading, pair in COLUMNS.items()}
 
@@ -30,15 +31,13 @@ def grid_lines(rows: Mapping[Row, Sequence[Cell]], most: int | None) -> Iterator
     order = list(State)
     shown = sorted(rows, key=lambda row: order.index(_worst(rows[row])))
     if most is not None and len(rows) > most:
-        shown = shown[: most - 2]
+        shown = shown[: most - 2]  # leaves room for "other requests" and "other cases"
     has_services = len({row.service for row in rows}) > 1
     if any(row.has_columns for row in rows):
         yield _line("", " ".join(_HEADINGS))
     for has_columns, noun in ((True, "requests"), (False, "cases")):
-        marks_of, own = (
-            _in_columns if has_columns else _in_a_row,
-            [row for row in rows if row.has_columns == has_columns],
-        )
+        marks_of = _in_columns if has_columns else _in_a_row
+        own = [row for row in rows if row.has_columns == has_columns]
         for row in own:
             if row in shown:
                 yield _line(f"{row.service}/{row.title}" if has_services else row.title, marks_of(rows[row]))
@@ -74,7 +73,7 @@ def _in_a_row(cells: Sequence[Cell]) -> str:
 
 
 def _line(title: str, rest: str) -> str:
-    return f"  {_cut(title, _TITLE):<{_TITLE}} {_cut(rest, _REST)}".rstrip()
+    return f"  {_cut(title, _TITLE_WIDTH):<{_TITLE_WIDTH}} {_cut(rest, _MARKS_WIDTH)}".rstrip()
 
 
 def _cut(text: str, width: int) -> str:
