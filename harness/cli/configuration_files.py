@@ -1,4 +1,14 @@
-"""Read the configuration files that the options name: those of brokers, controllers, ZooKeeper and clients."""
+"""Read the configuration files that the options name: those of brokers, controllers, ZooKeeper and clients.
+
+A command calls these steps in order, with the dict of its click options:
+
+1. `describe_cluster` reads files of any format into a `Description`. Its `nodes` are (file name, properties) pairs.
+2. `mode_of` decides between KRaft, ZooKeeper and a migration.
+3. `read_configuration` validates all properties, and applies those of the command line over those of the files.
+4. `shape_of` decides how many nodes of each kind there are.
+
+A `GivenProperties` has all properties of one scope in `items`. The `modelled` ones affect the simulation.
+"""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
@@ -46,6 +56,7 @@ _EXAMPLES = {
     "producer_property": "transactional.id=app",
     "consumer_property": "group.protocol=consumer",
 }
+#: The options that each mode refuses.
 _NOT_IN_MODE = {
     "kraft": ("zookeepers", "zookeeper_properties"),
     "zk": ("controllers", "combined"),
@@ -175,7 +186,10 @@ def simulated_release(chosen: str | None, configuration: Configuration, mode: st
 
 def shape_of(options: dict[str, Any], configuration: Configuration, clients: int) -> Shape:
     """Return the node counts from the options, or else from the files. Raises InputError if they disagree."""
-    files, source, ensemble, mode = configuration.cluster, configuration.source, configuration.ensemble, options["mode"]
+    files = configuration.cluster
+    source = configuration.source
+    ensemble = configuration.ensemble
+    mode = options["mode"]
     for name, number, words in (
         ("brokers", files.brokers, f"the files describe {files.brokers} brokers"),
         (
@@ -209,6 +223,7 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
     wrong: list[str] = []
 
     def read(nothing: Callable[[], Read], reader: Callable[..., Read], *arguments: Any) -> Read:
+        """Call a reader. If it fails, note why and return an empty result, so that all problems are reported."""
         try:
             return reader(*arguments)
         except PropertyError as error:
@@ -264,6 +279,7 @@ def consumer_options(options: dict[str, Any]) -> tuple[list[Property], list[Prop
     """
     given = named(options, "consumer_property")
     current, old = known_names("consumer"), sorted({*known_names(OLD_CONSUMER), *old_consumer_fields()})
+    # A misspelt name counts as the known name that is nearest to it.
     names = [nearest(item.name, [*sorted(current), *old])[:1] for item in given if item.name not in current]
     return (given, []) if any(near and near[0] not in current for near in names) else ([], given)
 

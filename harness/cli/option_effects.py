@@ -1,4 +1,11 @@
-"""Finds options that the workload cannot use. A valid run would otherwise seem to have tested them."""
+"""Finds options that the workload cannot use. A valid run would otherwise seem to have tested them.
+
+Example: `--transaction-version 1 --workload plain` runs no transaction. Likewise, a known bug that `--bug` switches on
+may need an opt-in kind of fault, which `--faults all` leaves out.
+
+The spec is the description of the run that the options gave. Its `faults` and `workload` are lists if a schedule file
+has them, and None if they will be generated. `draw_from` is the value of `--faults`.
+"""
 
 from typing import Any
 
@@ -34,6 +41,7 @@ def bug_notes(spec: RunSpec) -> list[str]:
     if not (missing := ", ".join(missing_faults(spec))):
         return []
     bugs, kinds = " and ".join(spec.bugs), with_missing_faults(spec)
+    # If the seeds choose their own clusters, a few of them add opt-in kinds to `all`.
     how = "only some seeds generate" if spec.draws_cluster and spec.draw_from == ALL else "are not generated here"
     return [f"--bug {bugs} needs faults that {how} ({missing}); add --faults {kinds}"]
 
@@ -54,7 +62,8 @@ def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list
             else f"--transaction-version: the workload of {schedule} has no transactions; add --workload transactions"
         )
     if spec.workload is not None and not any(map(_joins_group, spec.workload)):
-        for given in consumer_options(options)[1]:
+        _, of_current_consumer = consumer_options(options)
+        for given in of_current_consumer:
             if given.name in _OF_MEMBERS:
                 raise InputError(
                     f"--consumer-property {given.name}: the workload of {schedule} has no consumer; "
@@ -62,6 +71,7 @@ def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list
                 )
     if not is_plain or _TRANSACTIONAL_ID not in spec.producer_properties:
         return []
+    # A transactional.id without transactions is an error on the command line, but only a note in a file.
     origin = spec.sources.get(_TRANSACTIONAL_ID, schedule)
     if origin == "--producer-property" and options["producer_property"]:
         raise InputError(f"{origin} {_TRANSACTIONAL_ID}: --workload plain has no transactions; leave one of them out")

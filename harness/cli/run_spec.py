@@ -130,12 +130,14 @@ def build_spec(
     schedule = None if options["schedule"] is None else given_schedule(options["schedule"])
     description = describe_cluster(options)
     options = {**options, "mode": mode_of(options, description, schedule)}
+    # A migration starts from the files of a cluster on ZooKeeper.
     configuration = read_configuration(
         options, description, "zk" if options["mode"] == "migration" else options["mode"]
     )
     if any_release:
         options["kafka_version"] = None
-    spec, differences = _spec(seed, options, configuration, schedule), list[str]()
+    spec = _spec(seed, options, configuration, schedule)
+    differences: list[str] = []
     if schedule is not None:
         spec, differences = _with_schedule(spec, schedule, options, has_seed)
     spec = _with_transaction_version(spec, options.get("transaction_version"))
@@ -145,9 +147,11 @@ def build_spec(
     answer = _run_options(spec, configuration, options)
     if spec.mode == "migration":
         answer = _with_preconditions(answer, configuration.cluster.preconditions, lists_preconditions)
-    with_weakest, source = _with_weakest_topic(answer), "options" if schedule is None else schedule.source
-    check_spec(with_weakest.spec, "--topic-config", source, schedule is None or not is_spec(schedule.data))
-    composer_with(spec.bugs, spec.mode)
+    with_weakest = _with_weakest_topic(answer)
+    source = "options" if schedule is None else schedule.source
+    is_stored_run = schedule is not None and is_spec(schedule.data)
+    check_spec(with_weakest.spec, "--topic-config", source, hand_written=not is_stored_run)
+    composer_with(spec.bugs, spec.mode)  # only to raise InputError for a bug that cannot be switched on
     answer = answer if each_topic else with_weakest
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     remark(*notes if prints_notes else ())
@@ -250,8 +254,9 @@ def _with_schedule(
     """
     data, source, version = schedule.data, schedule.source, options.get("transaction_version")
     describes = _describes_cluster(options)
-    has_cluster, has_duration = describes or options["clients"] != DEFAULT_CLIENTS, options["duration"] is not None
-    if is_spec(data):
+    has_cluster = describes or options["clients"] != DEFAULT_CLIENTS
+    has_duration = options["duration"] is not None
+    if is_spec(data):  # a whole stored run
         spec, notes = with_stored_run(
             spec, data, source, has_seed=has_seed, has_duration=has_duration, has_cluster=has_cluster
         )
@@ -261,6 +266,7 @@ def _with_schedule(
             notes.append(another_run(source, "--kafka-version"))
         return spec, notes
     if is_generated(schedule.faults) and not own_fields(data):
+        # The file has only faults that a seed once generated. Build the rest of the run as for generated faults.
         generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not describes)
         generating = _with_transaction_version(generating, version).with_release(options["kafka_version"])
         return with_generated_faults(generating, schedule.faults, source)
@@ -272,11 +278,16 @@ def _with_schedule(
 
 
 def _describes_cluster(options: dict[str, Any]) -> bool:
+    """Whether an option fixes the cluster. A property of the consumer before Kafka 0.9 does that too."""
     return bool(consumer_options(options)[0]) or any(map(options.get, _DESCRIBING))
 
 
 def _profile(options: dict[str, Any]) -> str:
-    """Choose the profile. A cluster from files keeps its own settings, unless --profile campaign is given."""
+    """Choose the profile: the set of defaults and the time scale of the simulation.
+
+    A cluster from files keeps its own settings, unless --profile campaign is given. Its times are divided by 10
+    (SHORTENED), or stay as they are with --profile kafka-defaults (AS_CONFIGURED).
+    """
     if not any(map(options.get, _OWN_CLUSTER)):
         return options["profile"] or "campaign"
     return {None: SHORTENED, "kafka-defaults": AS_CONFIGURED}.get(options["profile"], "campaign")

@@ -94,6 +94,7 @@ class _Search:
     def __init__(self, config: CampaignConfig, counted: Callable[[SeedOutcome], None]) -> None:
         self.campaign = campaign = Campaign(config)
         campaign.started = time.monotonic()
+        # A search that only measures how soon a known bug is found has no journal and no summary.
         if not config.search_only:
             campaign.journal = journals.Journal(config.store, f"campaign-{config.name}", options(config))
         self.early: dict[int, SeedOutcome] = {}
@@ -138,7 +139,8 @@ class _Search:
             _, seed, _ = result.item
             begun.remove(seed)
             self._take(_seed_outcome(result))
-            campaign.deaths, campaign.workers = pool.deaths, pool.workers if pool.is_remote else None
+            campaign.deaths = pool.deaths
+            campaign.workers = pool.workers if pool.is_remote else None
             progress(campaign)
             if self._is_over:
                 return
@@ -157,9 +159,11 @@ class _Search:
         for seed in range(self._next_seed, config.first + config.seeds):
             if last_start is None and config.time_limit_s is not None and seed >= config.first + config.leading_seeds:
                 last_start = time.monotonic() + config.time_limit_s
+            # The highest seed that must be counted before this one starts.
             needed = last_known_seed(config.first, seed) if config.branches else seed - _MOST_AHEAD
             while needed >= self._next_seed and self._failure is None:
                 yield NotYet()
+            # However short the time limit is, one seed runs.
             is_late = last_start is not None and time.monotonic() > last_start and (begun or self.campaign.done)
             if self._failure is not None or is_late:
                 return
@@ -171,17 +175,19 @@ class _Search:
         campaign, config = self.campaign, self._config
         if self._failure is not None and outcome.seed > self._failure:
             return  # it will not be counted, and a large cluster sends hundreds of them
+        # A remote worker cannot reach the store, so it has sent the whole run.
         if outcome.has_runs:
             from fencepost.harness.search.seed import store_runs
 
             store_runs(config, outcome)
         elif config.subject is not None and config.is_remote and config.stores(outcome):
-            # Only runs that repeat exactly go to other machines, which cannot reach the store.
+            # A subject sends no run. It uses remote workers only if its runs repeat exactly, so run it again here.
             again = config.subject.run_seed(replace(config, is_remote=False), outcome.seed)
             outcome.run_directory, outcome.unstored = again.run_directory, again.unstored
         self.early[outcome.seed] = outcome
         most = self._most_failures(outcome.seed)
         if most and campaign.is_found(outcome):
+            # A lower failing seed may still arrive, and then moves the end forward.
             self._failing = sorted([*self._failing, outcome.seed])[:most]
             self._failure = self._failing[-1] if len(self._failing) == most else None
         while self._next_seed in self.early and not self._is_over:

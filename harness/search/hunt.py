@@ -1,9 +1,12 @@
 """Measure how many seeds of the default campaign it takes to find each known bug, and how far it shrinks.
 
-The campaign is the one that users run, but has branches only on request.
-It does not know which bug is on, except that it adds the settings, workload
-and opt-in kinds of fault that the bug needs. It runs until a rule that must catch the bug is broken, and then shrinks
-that failure. With several first seeds there is one search for each, and the median counts (of two, the shorter).
+This is `fencepost bugs hunt`, a test of Fencepost itself. A known bug of Kafka is switched on in the simulated cluster,
+and a campaign runs one seed after another until one of the rules that must catch the bug is broken. That failure is
+then shrunk to few faults and operations.
+
+The campaign is the one that users run, except that branches, the copies of a run with further faults, are tried only on
+request. It does not know which bug is on, but adds the settings, workload and opt-in kinds of fault that the bug needs.
+With several first seeds there is one search for each, and the median counts (of two, the shorter).
 """
 
 import math
@@ -100,8 +103,8 @@ def hunt(
             seed=0,
             mode=mode if bug.mode == "any" else bug.mode,
             bugs=(bug.bug_id,),
-            draws_cluster=True,
-            draw_from=",".join((ALL, *bug.faults)),
+            draws_cluster=True,  # each seed chooses its own cluster
+            draw_from=",".join((ALL, *bug.faults)),  # as --faults
             workload_kind=workload_kind or bug.workload,
         ).with_release(kafka_version)
         searches: list[Campaign] = []
@@ -115,9 +118,10 @@ def hunt(
         campaign = searches[-1] if searches[-1].interrupted else ranked[(len(ranked) - 1) // 2]
         left_seconds = max(1.0, budget_seconds - (campaign.ended - campaign.started))
         hunted = _hunted(bug, campaign, left_seconds, shrinking if shrinks else None)
-        lost = [search.stopped for search in searches if search.interrupted and search.stopped != "interrupted"]
+        # `stopped` is "interrupted" after Ctrl-C. Any other text is that of an error, which the user must see.
+        errors = [search.stopped for search in searches if search.interrupted and search.stopped != "interrupted"]
         unstored = dict.fromkeys(
-            (*hunted.unstored, *filter(None, lost), *(line for search in searches for line in search.unstored))
+            (*hunted.unstored, *filter(None, errors), *(line for search in searches for line in search.unstored))
         )
         yield replace(hunted, unstored=tuple(unstored), searches=tuple(map(_runs_to_find, searches)))
         if hunted.interrupted:
@@ -132,6 +136,7 @@ def _runs_to_find(campaign: Campaign) -> int | None:
 def _hunted(
     bug: KnownBug, campaign: Campaign, left_seconds: float, shrinking: Callable[[Shrinker], None] | None
 ) -> Hunted:
+    """Return the result of one search. Its failure is shrunk first, unless the callback `shrinking` is None."""
     mode = campaign.config.spec.mode
     runs = _runs_to_find(campaign)
     cpu_seconds = campaign.cpu_seconds

@@ -30,10 +30,13 @@ ReasonKind = tuple[GapKind, ClaimKind | None]
 class SeedOutcome:
     """The result of one seed, as a worker sends it to the parent.
 
-    gaps: why the verdict cannot be `valid`.
+    digest: the hash of the run's history.
+    excused: the expected losses, which Kafka allows with these settings and faults.
+    away: the downtime that the clients saw.
+    gaps: why the verdict cannot be `valid`, for example because no fault was injected.
     claims: what the run was to show, and how far it has.
     notes: what the run did not test, a line each.
-    faults: the schedule, in the form of the campaign's subject.
+    faults: the schedule, in the form of the campaign's subject: what it tests instead of the model, such as a program.
     states: the ids of the states that it or its branches reached, and that were not common.
     branches: those that were tried. If one has failed, the verdict, violations, claims and directory are its own.
     refusals: how often each fencing check of the run refused something, also in branches.
@@ -105,6 +108,7 @@ class SeedOutcome:
     def to_data(self) -> dict[str, Any]:
         """Return JSON data without the spec and the runs: a line of a journal of format 3."""
         away = self.away
+        # The histograms of downtime have numbers as keys, which JSON lacks, so they become lists of pairs.
         lengths_us = {
             what: {fault: list(counts.items()) for fault, counts in by_fault.items()}
             for what, by_fault in away.lengths_us.items()
@@ -127,6 +131,7 @@ class SeedOutcome:
     @classmethod
     def from_data(cls, data: dict[str, Any]) -> "SeedOutcome":
         """The inverse of `to_data`. Raises LookupError, TypeError, ValueError or AttributeError for other data."""
+        # Only format 1 has the field `trouble`.
         data = _from_format_1(data) if "trouble" in data else data
         lengths_us, worst = data["away"]
         away = OutageStats(

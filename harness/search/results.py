@@ -66,8 +66,8 @@ class CampaignConfig:
     spec: what every seed runs; its own seed is ignored.
     keep: which runs are stored, "failures" or "all".
     sought: `until_failure` waits for a violation of one of these rules; empty means any rule.
-    branches: how many branches each seed tries (see `branching`).
-    not_modelled, may_decide: the user's properties that have no effect, as in `RunOptions`.
+    branches: how many copies of each seed's run are continued with further faults.
+    not_modelled, may_decide: the user's properties that have no effect, and those of them that could matter in Kafka.
     search_only: only find a seed that breaks a sought rule, and stop that run at the violation. Valid runs get no
         digest, failures no HTML report, and the campaign no summary and no journal.
     time_limit_s: no seed starts after this much wall-clock time.
@@ -126,7 +126,7 @@ class Campaign:
     reasons: the same for the kind of their first gap.
     series: the claims and verdicts of all seeds.
     expected_losses: reason -> their number.
-    coverage, away, branches, refusals: the sums over all seeds.
+    coverage, away, branches, refusals: sums over all seeds. `away` is downtime; `refusals` are those of fencing checks.
     common_notes: the notes that every seed has, but for their numbers.
     started, ended: monotonic wall-clock seconds.
     stopped: why it ended early, or None.
@@ -147,10 +147,14 @@ class Campaign:
         self.unwritten: list[str] = []
         self.common_notes: list[str] = []
         self.coverage, self.away = Coverage(), OutageStats()
-        self.failing, self.reasons, self.expected_losses = Counter[str](), Counter[ReasonKind](), Counter[str]()
-        self.branches, self.refusals = BranchCounts(), Counter[str]()
+        self.failing = Counter[str]()
+        self.reasons = Counter[ReasonKind]()
+        self.expected_losses = Counter[str]()
+        self.branches = BranchCounts()
+        self.refusals = Counter[str]()
         self.series = Series(config.by_chance)
-        self._unstored, self._kinds = Counter[str](), Counter[object]()
+        self._unstored = Counter[str]()
+        self._kinds = Counter[object]()
         self._hasher = hashlib.sha256()
         for outcome in outcomes:
             self.add(outcome)
@@ -218,6 +222,7 @@ class Campaign:
     def _claims_about_faults(self) -> list[Claim]:
         """Some run must inject a fault, and some run each kind that `--faults` names."""
         config, injected = self.config, self.coverage.faults
+        # This is only about generated faults, and only matters if the campaign could otherwise be reported as valid.
         if config.spec.faults is not None or not self.done or config.search_only or self.count("invalid"):
             return []
         named = named_kinds(config.spec.draw_from)

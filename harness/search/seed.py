@@ -1,8 +1,12 @@
-"""A worker's part of a campaign on the model: run one seed and its branches, and store what is kept.
+"""A worker's part of a campaign on the simulated cluster: run one seed, search near it, and store the failures.
 
-A branch is a copy of the seed's run at a handover, such as a change of leader, that goes on with further faults. A
-tracer watches the seed's own run for that purpose. The outcome is the summary that the campaign gets back. With
-`search_only`, only runs that do not pass get a report.
+1. The seed's own run is simulated and checked. A `Tracer` notes its handovers, such as changes of leader.
+2. If it has not failed, the `Explorer` tries branches: copies of the run that get further faults at a handover.
+3. The runs to keep, by default those that did not pass, are written to the store.
+
+The campaign gets back a `SeedOutcome`: the verdict and statistics, what the run was to show (`claims`), and why it
+could not (`gaps`). With `config.search_only`, the campaign only looks for a violation of the rules in `config.sought`.
+A run then stops at that violation, and no time is spent on HTML reports or on the statistics of valid runs.
 """
 
 import os
@@ -25,18 +29,21 @@ def simulate_seed(config: CampaignConfig, seed: int, common: frozenset[int]) -> 
 
     common: the states that the campaign has often seen.
     """
-    started_s, sought = _cpu_seconds(), config.sought if config.search_only else None
+    started_s = _cpu_seconds()
+    sought = config.sought if config.search_only else None
     with infrequent_gc():
         execution = begin_search_run(replace(config.spec, seed=seed))
         tracer = Tracer(execution) if config.branches else None
         result = end_search_run(execution, sought)
         outcome = _outcome_of(config, result)
-        outcome.refusals = execution.refusals.copy()
+        outcome.refusals = execution.refusals.copy()  # how often each fencing check refused a request
+        # A result is true if it is valid. A run is set aside if it tested nothing by chance.
         if tracer is not None and (result or config.sets_aside(outcome)):
             explorer = Explorer(
                 result.spec, tracer.finish(), common, lambda spec: end_search_run(begin_search_run(spec), sought)
             )
             _add_branches(config, outcome, explorer.explore(config.branches))
+    # A remote worker cannot reach the store. Its runs travel in the outcome, and the parent stores them.
     if not config.is_remote:
         store_runs(config, outcome)
     outcome.cpu_seconds = _cpu_seconds() - started_s
@@ -54,9 +61,13 @@ def _outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)
-        outcome.digest, outcome.violations, outcome.excused = result.digest, data["violations"], data["excused"]
-        outcome.coverage, outcome.away = result.coverage, result.away
-        outcome.kernel_events, outcome.virtual_us = result.kernel_events, result.end_us
+        outcome.digest = result.digest
+        outcome.violations = data["violations"]
+        outcome.excused = data["excused"]  # expected losses
+        outcome.coverage = result.coverage
+        outcome.away = result.away  # downtime
+        outcome.kernel_events = result.kernel_events
+        outcome.virtual_us = result.end_us
         outcome.result = result if config.stores(outcome) else None
     return outcome
 
@@ -67,8 +78,10 @@ def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explor
     outcome.refusals.update(explored.refusals)
     if (failure := explored.failure) is not None:
         outcome.verdict, outcome.gaps, outcome.claims = failure.verdict, list(failure.gaps), list(failure.claims)
-        outcome.violations, outcome.branch = report(failure, config.not_modelled)["violations"], failure
+        outcome.violations = report(failure, config.not_modelled)["violations"]
+        outcome.branch = failure
     elif explored.gap is not None:
+        # A branch has no result, for example because its process died.
         outcome.verdict, outcome.gaps = "unknown", [explored.gap]
 
 
@@ -85,5 +98,6 @@ def store_runs(config: CampaignConfig, outcome: SeedOutcome) -> None:
         except StoreError as error:
             outcome.unstored = str(error)
         if outcome.unstored is not None and outcome.violations:
+            # The failure could not be stored. Keep its input, so that it can still be shrunk.
             outcome.spec = result.spec
     outcome.result = outcome.branch = None

@@ -85,12 +85,14 @@ def _retries(operation: dict[str, Any]) -> bool:
 class Execution:
     """A run that can be advanced step by step. `spec` is the completed spec; `header` is the history's header.
 
-    is_one_of_many: a campaign claims the kinds of fault that `draw_from` names, so this run does not.
+    is_one_of_many: the run is part of a campaign, so any other run may inject the kinds of fault that --faults names.
     counts_refusals: count in `refusals` how often each fencing check refuses something.
     """
 
     def __init__(self, spec: RunSpec, is_one_of_many: bool = False, counts_refusals: bool = False) -> None:
+        # `draw_from` is the value of --faults. A run that never injects a kind which it names cannot be valid.
         named = named_kinds(spec.draw_from)  # by the user; the seed may add more
+        # Normalise the spec, let the seed choose its settings, and make the quorum dynamic if the faults need that.
         spec = with_required_quorum(with_generated_cluster(in_stored_form(spec, "the spec")))
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
@@ -99,7 +101,9 @@ class Execution:
         self._final_us = self.phases.final_us
         self._next_check_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
         self._ends_early = config.kafka.takes_shortcuts
+        #: How often the clients have been given the time for their final reads. Late ones get it again.
         self._final_rounds = 1
+        #: The longest gap between two operations that are moved forward after an early recovery.
         self._pause_us = config.client.session_timeout_us // 3
         self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
@@ -120,6 +124,7 @@ class Execution:
         #: When the load ends, generated operations that were due before this time are dropped. Hand-written ones are
         #: kept.
         self._stale_us = 0
+        # A generated workload goes on with ordinary "load" after the heal, until it tests each service once.
         if any(operation.get("quiet") == "load" for operation in self.spec.workload or ()):
             self._stale_us = self.phases.heal_us
             self.cluster.schedule(services_us(self.phases), self._end_load)
@@ -139,6 +144,7 @@ class Execution:
         self._run_final_reads(time_us)
 
     def _run_final_reads(self, time_us: int) -> None:
+        """Advance in short steps. The run is finished when all clients are idle, or their time is over."""
         cluster, reads_us = self.cluster, self.phases.end_us - self.phases.final_us
         while cluster.now_us < time_us and not self.is_over:
             elapsed_us = cluster.now_us - self._final_us
@@ -183,8 +189,10 @@ class Execution:
         cluster, clients, now_us = self.cluster, self.cluster.clients, self.cluster.now_us
         self._next_check_us = now_us + _RECOVERY_CHECK_US
         state = cluster.describe()
+        # `outside` has the nodes that a fault has removed for good.
         if not has_recovered(state, self.injector.outside()):
             return
+        # The consumers that track their partitions must also agree with their coordinators.
         members = [member for client in clients for member in client.listening_members()]
         if members and not have_converged(members, state, cluster.partitions()):
             return
@@ -193,9 +201,9 @@ class Execution:
         )
         final_us = max((operation["at_us"] for operations in remaining for operation in operations), default=now_us)
         if final_us >= self._final_us:
-            return
+            return  # no time would be saved
         self.recorder.fault(now_us, "recovered", None, None)
-        self._next_check_us = self.phases.end_us
+        self._next_check_us = self.phases.end_us  # no further checks
         if self._ends_early:
             self._final_us = final_us
             for client, operations in zip(clients, remaining, strict=True):
@@ -233,6 +241,7 @@ class Execution:
             client.load(by_client.get(index, []))
 
     def _header(self, config: EffectiveConfig, named_faults: list[str]) -> Header:
+        """Return what the checkers must know about the run beside its events. `_note_totals` adds the counts."""
         spec = self.spec
         header = Header(
             mode=spec.mode,

@@ -1,7 +1,10 @@
 """The opt-in features that some seeds of the default campaign use, so that a campaign leaves none untested.
 
-The seed's *place* decides, which is its remainder when divided by 25. Example: the KRaft seeds 12, 37 and 62 add and
-remove voters. A seed has at most one feature.
+A campaign is many simulated runs, one for each seed. Some features of Kafka are off by default, or need kinds of fault
+that `--faults all` leaves out. The tables here give them to fixed seeds; the cluster's generator applies them.
+
+The seed's remainder when divided by 25 decides. Example: the KRaft seeds 12, 37 and 62 add and remove voters. A seed
+has at most one feature.
 """
 
 from enum import Enum, auto
@@ -20,7 +23,8 @@ class Feature(Enum):
 
 
 _ROUND_SEEDS = 25
-#: By mode, the feature of each place. The seeds at these places get general faults, which suit any cluster.
+#: By mode, the feature of each remainder. None is 1 or 3 modulo 5: those seeds run hand-written fault sequences, while
+#: the others get random faults, which suit any cluster.
 _FEATURES: dict[str, dict[int, Feature]] = {
     "kraft": {
         **dict.fromkeys((12, 15, 19, 22), Feature.VOTER_CHANGES),

@@ -113,17 +113,20 @@ def given_producer_properties(spec: RunSpec) -> dict[str, str]:
 
 def with_generated_cluster(spec: RunSpec) -> RunSpec:
     """Return the spec with the cluster of its seed, if `draws_cluster` is set and nothing else fixes the cluster."""
+    # Given faults, operations, racks and assignments refer to the nodes of one particular cluster.
     if not spec.draws_cluster or spec.faults is not None or spec.workload is not None:
         return spec
     if spec.shape.node_racks() or spec.assignments:
         return spec
     rng = Stream(spec.seed, "cluster")
-    brokers, combined = rng.weighted(_BROKERS), rng.chance(1, 8)
+    brokers = rng.weighted(_BROKERS)
+    combined = rng.chance(1, 8)  # each controller is a broker too
     shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
     if feature_of(spec.mode, spec.seed) == Feature.OFFSETS_IN_ZOOKEEPER and not _has_own_consumers(spec):
         spec = replace(spec, consumer_config=dict(_OFFSETS_IN_ZOOKEEPER))
     needed = kafka_config_with(spec.bugs, spec.mode, {})
     if spec.release is not None:
+        # A named release decides about eligible leader replicas, so the seed must not.
         needed = {_ELR_SETTING: "false"} | spec.release.with_defaults(needed)
     return _with_opt_in_faults(_with_settings(replace(spec, shape=shape), rng, needed), needed)
 
@@ -137,9 +140,11 @@ def _has_own_consumers(spec: RunSpec) -> bool:
 
 def _with_opt_in_faults(spec: RunSpec, needed: dict[str, str]) -> RunSpec:
     """Return the spec with the kinds of fault of its seed's feature, and the settings that those need."""
-    kinds, settings = kinds_of_seed(spec.mode, spec.seed), {}
-    if not kinds or spec.draw_from != ALL:
+    kinds = kinds_of_seed(spec.mode, spec.seed)
+    has_chosen_faults = spec.draw_from != ALL  # with --faults
+    if not kinds or has_chosen_faults:
         return spec
+    settings = {}
     if feature_of(spec.mode, spec.seed) == Feature.VOTER_CHANGES:
         settings[DYNAMIC_QUORUM] = "true"
     if LogDirectoryFailure.name in kinds:
@@ -157,7 +162,8 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     """Return the spec with random settings, except for those that its bugs or its release decide."""
     one_in = rng.choice(_ONE_IN)
     servers = _server_settings(spec, rng, one_in, needed)
-    minor, producers = Stream(spec.seed, "minor settings"), {}
+    minor = Stream(spec.seed, "minor settings")
+    producers = {}
     if minor.chance(1, _VARIES_PRODUCERS_ONE_IN):
         servers |= random_settings(minor, MINOR_RANGES[spec.mode], 2, needed)
         producers = {} if spec.producer_properties else random_settings(minor, PRODUCER_RANGES, 2)
@@ -165,10 +171,11 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         servers |= _transaction_settings(spec, needed)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
-    if not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config):
+    has_old_consumers = bool(consumer_config_with(spec.bugs, spec.mode, spec.consumer_config))  # before Kafka 0.9
+    if not has_old_consumers:
         fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
-        has_both = spec.mode == "kraft" and needed.get(GROUP_PROTOCOLS) != CLASSIC
-        consumers, coordinators = _with_group_settings(spec.seed, has_both, consumers, fixed)
+        has_both_protocols = spec.mode == "kraft" and needed.get(GROUP_PROTOCOLS) != CLASSIC
+        consumers, coordinators = _with_group_settings(spec.seed, has_both_protocols, consumers, fixed)
         servers |= {name: value for name, value in coordinators.items() if name not in needed}
     configures_groups = any(name in consumers or name in spec.consumer_properties for name in (_PROTOCOL, _STRATEGY))
     tests_coordinators = uses_transactions(spec) or configures_groups
@@ -205,7 +212,8 @@ def _server_settings(spec: RunSpec, rng: Stream, one_in: int, needed: dict[str, 
     if compaction.chance(1, _COMPACTS_ONE_IN):
         servers |= random_settings(compaction, COMPACTION_RANGES, 1, needed)
     if feature_of(spec.mode, spec.seed) == Feature.RETENTION:
-        retention, (by_time, by_size) = Stream(spec.seed, "retention"), RETENTION_RANGES
+        retention = Stream(spec.seed, "retention")
+        by_time, by_size = RETENTION_RANGES
         limits = retention.choice((by_time, by_size, {**by_time, **by_size}))
         servers |= random_settings(retention, {**SEGMENT_RANGES, **limits}, 1, needed)
     return servers
@@ -216,7 +224,8 @@ def _transaction_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, st
 
     In a third of the seeds idle ids expire, in a fifth idle producers do, and a quarter has protocol version 1.
     """
-    rng, fixed = Stream(spec.seed, "transaction settings"), needed | spec.properties
+    rng = Stream(spec.seed, "transaction settings")
+    fixed = needed | spec.properties
     settings = random_settings(rng, TRANSACTION_RANGES, 2, needed)
     if rng.chance(1, 3):
         settings |= random_settings(rng, ID_EXPIRY_RANGES, 1, needed)
@@ -240,7 +249,8 @@ def _with_group_settings(
     consumers: the settings that the seed has chosen so far.
     fixed: those of the user and of the bugs.
     """
-    rng, varies = Stream(seed, "group settings"), varies_clients(seed)
+    rng = Stream(seed, "group settings")
+    varies = varies_clients(seed)  # false for the one seed in five that repeats a single hand-written fault sequence
     may_be_new = varies and has_both_protocols and fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES)
     is_new = rng.chance(_CONSUMER_PERCENT, 100) and may_be_new
     protocol = fixed.get(_PROTOCOL, CONSUMER if is_new else CLASSIC).lower()
@@ -254,6 +264,7 @@ def _with_group_settings(
         or _STRATEGY in fixed
         or fixed.get(_AUTO_COMMIT, "").lower() == "true"
     ):
+        # A classic group whose rebalances are tested, by chance or on request. A fixed strategy wins in the end.
         chosen = {_STRATEGY: f"org.apache.kafka.clients.consumer.{rng.weighted(_ASSIGNORS)}Assignor"}
     if chosen:
         chosen |= random_settings(rng, _MEMBER_RANGES, 2) | ({_AUTO_COMMIT: "true"} if rng.chance(1, 2) else {})

@@ -1,13 +1,14 @@
-"""Generates the fault schedule and the clients' operations of a simulated run, unless its spec has them.
+"""Generates the faults and the clients' operations of a simulated run, before the run starts.
 
-A *spec* describes a run. Whatever the user has not fixed follows from its seed, through named random streams, so one
-choice does not change another. The workload is built in layers: writes and reads, then the life cycles of topics and
-group members, then transactions. `fault_timing_of` tells the fault generators what they can aim at, and which timeouts
-a fault must outlast.
+The input is a `RunSpec`, the description of one run. For `fencepost run --seed 7` its `faults` and `workload` are None,
+and `complete` fills in both lists. The spec of a replay has them already, and keeps them.
 
-`spec.draws_cluster` means that the seed also chooses settings of the cluster, and `spec.sources` marks these as
-GENERATED. `spec.draw_from` names the kinds of fault to choose from. `Phases` has the times at which the faults begin
-and are healed.
+The generators themselves are in other modules. This one decides which of them apply, and gives each its own `Stream` of
+random numbers, derived from the seed and a name. So a change in one generator does not shift the numbers of another.
+
+Several decisions depend on who chose a setting. Unless the user describes a cluster, the seed has already picked some
+settings at random. The user's settings must be tested as they are, risks included. The seed's settings must not make a
+correct cluster fail.
 """
 
 from dataclasses import replace
@@ -43,84 +44,153 @@ from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.generators.selection import ALL, generate_schedule, plan_of
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 
-#: The share of the general seeds that hit only coordinators, in percent: if the user or a bug asks for transactions or
-#: a way to rebalance, if the seed has chosen transactions, and if it has chosen only a way to rebalance.
-_ASKED_PERCENT, _TRANSACTIONS_PERCENT, _GROUPS_PERCENT = 80, 60, 35
-#: The messages that only classic members send and receive.
+#: The chance that random faults hit only group and transaction coordinators and their clients, instead of any server.
+#: It is highest if the user, or a bug that is switched on, asks for transactions or sets how consumers rebalance.
+_ASKED_PERCENT = 80
+#: That chance if only the seed has chosen transactions.
+_TRANSACTIONS_PERCENT = 60
+#: That chance if the seed has chosen only how consumers rebalance.
+_GROUPS_PERCENT = 35
+#: `--workload transactions` has this many times the transactions of a run that gets them for another reason.
+_ASKED_TRANSACTIONS_FACTOR = 2
+#: Faults aim at no more than this many partitions of `__transaction_state`.
+_TARGETED_TRANSACTION_PARTITIONS = 3
+#: The messages that only members with group.protocol=classic send and receive.
 _CLASSIC_MESSAGES = tuple(name for name in GROUP_MESSAGES if not name.startswith(("FindCoordinator", "Offset")))
 
 
 def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
-    """Return the spec with a schedule and a workload. Those that it lacks are generated from the seed."""
+    """Return the spec with a schedule and a workload. Those that it lacks are generated from the seed.
+
+    config: the spec's settings, with all defaults filled in.
+    times: when the first fault may begin (`faults_us`), and when all faults end (`heal_us`).
+    """
     faults = spec.faults
     if faults is None:
-        has_several = spec.draw_from == ALL and config.kafka.log_directories > 1
-        kinds = f"{ALL},{LogDirectoryFailure.name}" if has_several else spec.draw_from
+        kinds = spec.draw_from  # the value of --faults
+        if kinds == ALL and config.kafka.log_directories > 1:
+            # `all` leaves this kind out, because it is for brokers with several log directories.
+            kinds = f"{ALL},{LogDirectoryFailure.name}"
         timing = fault_timing_of(spec, config, times)
         generated = generate_schedule(lambda name: Stream(spec.seed, name), timing, kinds, spec.seed)
         faults = [fault.to_data() for fault in generated]
     workload = _generated_workload(spec, config, times) if spec.workload is None else spec.workload
+    # Clear the requests for a random cluster and for a kind of workload: nothing is left to generate.
     return replace(spec, faults=faults, workload=workload, draws_cluster=False, workload_kind="")
 
 
+def _is_chosen_by_seed(spec: RunSpec, setting: str) -> bool:
+    return spec.sources.get(setting) == GENERATED
+
+
+def _replication_factor(spec: RunSpec, config: EffectiveConfig) -> int:
+    return min(config.kafka.default_replication_factor, spec.shape.brokers)
+
+
 def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:
-    stream, shape, clients = partial(Stream, spec.seed), spec.shape, spec.shape.clients
-    factor = min(config.kafka.default_replication_factor, shape.brokers)
+    """Return the operations of all clients. It begins with writes, polls and commits, and each step edits that list."""
+    stream = partial(Stream, spec.seed)
+    has_random_cluster = spec.draws_cluster
+    has_random_faults = spec.faults is None
     workload = generate_workload(
-        stream("workload"), shape, config.kafka, config.client, times, spec.topic_config, spec.draws_cluster
+        stream("workload"), spec.shape, config.kafka, config.client, times, spec.topic_config, varies=has_random_cluster
     )
     if spec.mode == "migration":
-        workload += generate_client_settings(stream("client settings"), clients, times)
+        # Quotas and SCRAM credentials, which the migration must copy from ZooKeeper to KRaft.
+        workload += generate_client_settings(stream("client settings"), spec.shape.clients, times)
         workload.sort(key=lambda operation: operation["at_us"])
-    if spec.faults is None or spec.draws_cluster:  # a stored schedule keeps the workload of its seed
-        uses_coordinator, is_migration = not config.consumer.is_used, spec.mode == "migration"
-        workload = with_life_cycles(workload, stream("lives"), clients, factor, uses_coordinator, times, is_migration)
-        if config.client.configures_groups:
-            workload = with_member_lives(workload, stream("members"), clients, config, times, _may_mix(spec, config))
+    # Given faults on a given cluster do without this step, so that a stored schedule keeps the workload of its seed.
+    if has_random_faults or has_random_cluster:
+        workload = _with_churn(workload, spec, config, times)
     if uses_transactions(spec):
         workload = _with_transactions(workload, spec, config, times)
-    if spec.faults is None:
-        plan = plan_of(stream, fault_timing_of(spec, config, times), spec.draw_from, spec.seed)
-        if plan.quiet_us is not None:
-            workload = falling_quiet(workload, stream("quiet"), plan.quiet_us, config.client, times)
-    workload = keeping_placement(workload, shape, spec.assignments)
-    return sent_as_configured(workload, config.producer) if given_producer_properties(spec) else workload
+    if has_random_faults:
+        # Some schedules stop their faults early, to see whether the cluster recovers unaided. From then on the clients
+        # only write, read and commit, because a new member or producer could repair a coordinator that is stuck.
+        early_stop_us = plan_of(stream, fault_timing_of(spec, config, times), spec.draw_from, spec.seed).quiet_us
+        if early_stop_us is not None:
+            workload = falling_quiet(workload, stream("quiet"), early_stop_us, config.client, times)
+    # Random reassignments must respect the user's racks and replica assignments.
+    workload = keeping_placement(workload, spec.shape, spec.assignments)
+    if given_producer_properties(spec):
+        # The user's acks, idempotence and retries replace the random ones.
+        workload = sent_as_configured(workload, config.producer)
+    return workload
+
+
+def _with_churn(workload: Operations, spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:
+    """Add operations that create, change and delete topics, ACLs, quotas and groups, and that cause rebalances."""
+    clients = spec.shape.clients
+    has_offsets_in_zookeeper = config.consumer.is_used  # the consumer before Kafka 0.9
+    workload = with_life_cycles(
+        plain=workload,
+        rng=Stream(spec.seed, "lives"),
+        clients=clients,
+        replication_factor=_replication_factor(spec, config),
+        uses_coordinator=not has_offsets_in_zookeeper,
+        times=times,
+        is_migration=spec.mode == "migration",
+    )
+    if _tests_rebalances(config):
+        # Members leave, stall, restart and change their subscriptions.
+        may_mix = _may_mix_group_settings(spec, config)
+        workload = with_member_lives(workload, Stream(spec.seed, "members"), clients, config, times, may_mix)
+    return workload
+
+
+def _tests_rebalances(config: EffectiveConfig) -> bool:
+    """Whether the consumers have group.protocol=consumer, a partition.assignment.strategy or automatic commits."""
+    return config.client.configures_groups
 
 
 def _with_transactions(plain: Operations, spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:
     """Add the transactions. If the seed has chosen a setting with a known risk, the clients avoid that risk."""
-    rng, factor = Stream(spec.seed, "transactions"), min(config.kafka.default_replication_factor, spec.shape.brokers)
-    level, density = spec.consumer_properties.get("isolation.level"), 2 if spec.workload_kind == TRANSACTIONS else 1
     workload = with_transactions(
         plain=plain,
-        rng=rng,
+        rng=Stream(spec.seed, "transactions"),
         clients=spec.shape.clients,
-        replication_factor=factor,
+        replication_factor=_replication_factor(spec, config),
         config=config,
         times=times,
-        isolation_level=level,
-        density=density,
+        isolation_level=spec.consumer_properties.get("isolation.level"),
+        density=_ASKED_TRANSACTIONS_FACTOR if spec.workload_kind == TRANSACTIONS else 1,
     )
-    if spec.sources.get(TRANSACTION_VERSION) == GENERATED:
+    if _is_chosen_by_seed(spec, TRANSACTION_VERSION):
+        # A seed sets only version 1, in which a late request can act on the next transaction of the same epoch.
         workload = with_epoch_per_transaction(workload)
-    return without_idempotence(workload) if spec.sources.get("producer.id.expiration.ms") == GENERATED else workload
+    if _is_chosen_by_seed(spec, "producer.id.expiration.ms"):
+        # It is short, and a partition that has forgotten an idempotent producer accepts its duplicates.
+        workload = without_idempotence(workload)
+    return workload
 
 
-def _may_mix(spec: RunSpec, config: EffectiveConfig) -> bool:
-    """Return whether groups may be upgraded, downgraded or change their assignor: not in the user's own cluster."""
-    is_generated = spec.sources.get("partition.assignment.strategy") == GENERATED
-    return spec.draws_cluster and (config.client.uses_consumer_protocol or is_generated)
+def _may_mix_group_settings(spec: RunSpec, config: EffectiveConfig) -> bool:
+    """Return whether the members of one group may differ in protocol or assignor, as during a rolling upgrade.
+
+    That is ruled out in a cluster that the user describes, and for a classic assignor that the seed has not chosen.
+    """
+    has_random_cluster = spec.draws_cluster
+    has_random_assignor = _is_chosen_by_seed(spec, "partition.assignment.strategy")
+    return has_random_cluster and (config.client.uses_consumer_protocol or has_random_assignor)
+
+
+def _targeted_partitions(spec: RunSpec, config: EffectiveConfig) -> tuple[str, ...]:
+    """Return the partitions at which faults can aim: those of the workload's topics and of its coordinators."""
+    kafka = config.kafka
+    names = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
+    # PIPELINE is the group of the clients that consume, transform and produce in transactions.
+    groups = (*GROUPS, PIPELINE) if uses_transactions(spec) else GROUPS
+    names += [f"{OFFSETS_TOPIC}-{group_partition(group, kafka.offsets_topic_num_partitions)}" for group in groups]
+    if uses_transactions(spec):
+        indexes = range(min(_TARGETED_TRANSACTION_PARTITIONS, kafka.transaction_state_log_num_partitions))
+        names += [f"{TRANSACTIONS_TOPIC}-{index}" for index in indexes]
+    return tuple(names)
 
 
 def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
-    """Return the input of the fault generators for this spec. In a migration, even seeds target the ZooKeeper side."""
+    """Return the input of the fault generators: when faults may begin, their targets, and the timeouts to outlast."""
     kafka = config.kafka
-    groups = (*GROUPS, PIPELINE) if uses_transactions(spec) else GROUPS
-    offsets = [f"{OFFSETS_TOPIC}-{group_partition(group, kafka.offsets_topic_num_partitions)}" for group in groups]
-    if uses_transactions(spec):
-        homes = range(min(3, kafka.transaction_state_log_num_partitions))
-        offsets += [f"{TRANSACTIONS_TOPIC}-{index}" for index in homes]
-    topics = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
+    # A migration has ZooKeeper servers and KRaft controllers. Even seeds aim at the first, odd seeds at the second.
     on_zookeeper = spec.mode == "zk" or (spec.mode == "migration" and spec.seed % 2 == 0)
     return FaultTiming(
         begin_us=times.faults_us,
@@ -129,31 +199,41 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
         session_timeout_us=(config.zookeeper_session_timeout_us if on_zookeeper else kafka.broker_session_timeout_us),
         replica_lag_us=kafka.replica_lag_time_max_us,
         client_session_us=config.client.session_timeout_us,
-        partitions=(*topics, *offsets),
+        partitions=_targeted_partitions(spec, config),
         quorum="zookeepers" if on_zookeeper else "controllers",
         is_migration=spec.mode == "migration",
         request_timeout_us=kafka.request_timeout_us if on_zookeeper else kafka.controller_socket_timeout_us,
         sync_limit_us=config.zookeeper.tick_time_us * config.zookeeper.sync_limit_ticks,
-        group_protocol=config.client.group_protocol.lower() if config.client.configures_groups else "",
+        group_protocol=config.client.group_protocol.lower() if _tests_rebalances(config) else "",
         broker_request_timeout_us=kafka.request_timeout_us,
         coordinators_percent=_coordinators_percent(spec, config),
-        unreached=_unreached(config, times),
+        unreached=_impossible_triggers(config, times),
     )
 
 
 def _coordinators_percent(spec: RunSpec, config: EffectiveConfig) -> int:
     """Return the share of seeds whose faults hit only the coordinators of groups and transactions."""
-    is_chosen = GENERATED in map(spec.sources.get, ("group.protocol", "partition.assignment.strategy"))
-    if uses_transactions(replace(spec, draws_cluster=False)) or (config.client.configures_groups and not is_chosen):
+    # Transactions are asked for if the run would have them without the seed's random choices too.
+    are_transactions_asked = uses_transactions(replace(spec, draws_cluster=False))
+    is_rebalancing_random = any(
+        _is_chosen_by_seed(spec, name) for name in ("group.protocol", "partition.assignment.strategy")
+    )
+    are_rebalances_asked = _tests_rebalances(config) and not is_rebalancing_random
+    if are_transactions_asked or are_rebalances_asked:
         return _ASKED_PERCENT
     return _TRANSACTIONS_PERCENT if uses_transactions(spec) else _GROUPS_PERCENT
 
 
-def _unreached(config: EffectiveConfig, times: Phases) -> tuple[str, ...]:
-    """Return the failpoints and the types of message that these settings rule out."""
-    kafka, unreached = config.kafka, list[str]()
+def _impossible_triggers(config: EffectiveConfig, times: Phases) -> tuple[str, ...]:
+    """Return the messages and failpoints that these settings rule out. A fault that waits for one never begins."""
+    kafka = config.kafka
+    impossible: list[str] = []
     if min(kafka.transaction_version, config.producer.max_transaction_version) >= 2:
-        unreached += ["AddOffsetsToTxnRequest", "AddOffsetsToTxnResponse"]
+        # Since KIP-890 the broker adds the offsets partition to the transaction itself.
+        impossible += ["AddOffsetsToTxnRequest", "AddOffsetsToTxnResponse"]
     if max(kafka.transactional_id_expiration_us, kafka.transaction_expiry_interval_us) >= times.heal_us:
-        unreached.append("transaction.expiring")
-    return (*unreached, *(_CLASSIC_MESSAGES if config.client.uses_consumer_protocol else ()))
+        # No transactional id expires before the faults end.
+        impossible.append("transaction.expiring")
+    if config.client.uses_consumer_protocol:
+        impossible += _CLASSIC_MESSAGES
+    return tuple(impossible)

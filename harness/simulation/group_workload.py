@@ -1,7 +1,9 @@
 """Add operations to a generated workload that make its consumer groups rebalance.
 
 This applies if the consumers configure a protocol, an assignor or automatic commits. An *episode* is a few operations
-of one of the kinds below. `plain` is the workload without them.
+of one of the kinds below. `plain` is the workload without them. An operation is a dict with a kind (`f`), a time and a
+client. Episodes lie in the period with faults, from `times.faults_us` to `times.heal_us`. `membership(client)` has a
+client's usual group, topics and instance id.
 
 Each seed uses a random subset of the episodes. A consumer keeps the topics and settings that an episode gave it until
 the workload replaces it; the new one has those of the run. The episodes replace plain operations. A third are
@@ -54,6 +56,7 @@ def with_member_lives(
     lives = _MemberLives(rng, clients, config, times, may_mix and rng.chance(1, 2))
     episodes = lives.episodes()
     chosen = [episode for episode in episodes if rng.chance(2, 3)] or episodes
+    # The second term limits a long run to about 1000 steps of the loop below.
     mean_us = max(lives.interval_us * rng.choice(_INTERVALS), (times.heal_us - times.faults_us) // 1000)
     added: Operations = []
     at_us = times.faults_us
@@ -63,11 +66,12 @@ def with_member_lives(
         if rng.chance(1, 3):
             added += rng.choice(chosen)(at_us + lives.gap_us(), rng.choice((client, lives.fellow_of(client))))
     added = [one for one in added if one["at_us"] < times.heal_us]
+    # Drop up to two plain operations for each new one, so that the run costs about the same.
     return sorted([*thinned(plain, 2 * len(added), rng, times), *added], key=lambda operation: operation["at_us"])
 
 
 class _MemberLives:
-    """Generates episodes. The method for each kind takes a start time and a client, and returns the operations."""
+    """Generates episodes. The method for each kind takes a time and a client, and returns the operations."""
 
     def __init__(self, rng: Stream, clients: int, config: EffectiveConfig, times: Phases, mixes: bool) -> None:
         self._rng = rng
@@ -78,6 +82,7 @@ class _MemberLives:
         #: The settings of members other than those of the run.
         self._others: list[dict[str, str]] = []
         classic = [{"protocol": CLASSIC, "assignor": assignor} for assignor in _COMPATIBLE]
+        # Mixing needs brokers that convert a group in both directions, or an assignor that all members share.
         if config.client.uses_consumer_protocol:
             self.interval_us = config.kafka.group_consumer_heartbeat_interval_us
             if mixes and config.kafka.group_consumer_migration_policy.lower() == "bidirectional":
@@ -109,6 +114,7 @@ class _MemberLives:
         return operation_at(at_us, client, f, **membership(client) | fields)
 
     def _successor(self, at_us: int, client: int, settings: dict[str, str], restart: str) -> dict[str, Any]:
+        """Return a poll that first replaces the client's consumer. `restart` is "leave" or "crash"."""
         topics = {"topics": self._topics()} if self._rng.chance(1, 2) else {}
         return self._member(at_us, client, "poll", restart=restart, **topics, **settings)
 
@@ -124,6 +130,7 @@ class _MemberLives:
     def stall(self, at_us: int, client: int) -> Operations:
         longest_us = max(0, min(self._client.max_poll_interval_us * 3 // 2, self._heal_us - at_us))
         busy_us = self._rng.choice((self.gap_us(), self._rng.between(longest_us * 2 // 3, longest_us)))
+        # The client does nothing else meanwhile, so the stall must be short and end before the faults do.
         is_affordable = busy_us < min(self._heal_us - at_us, 20 * self.interval_us)
         return [self._member(at_us, client, "poll", busy_us=busy_us)] if is_affordable else []
 

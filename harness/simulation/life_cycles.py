@@ -1,7 +1,10 @@
-"""The life cycles of objects: each is created, changed, emptied and deleted.
+"""Generates client operations that create, change, empty and delete one Kafka object, such as a topic or an ACL.
 
-A life cycle returns the writes of one life, in order and without times. `with_life_cycles` repeats it under the same
-name. Objects of different kinds share a name, so that code which confuses their kinds deletes too much. Every value is
+One such sequence is a *life*. Example: set retention.ms, set segment.ms, change one of them, remove both. Each
+operation is a dict with its kind in `f` and its object in `key` or `group`. The caller adds times, and puts several
+lives of the same name into the workload of a simulated run, to expose state that a deletion leaves behind.
+
+Objects of different kinds share a name, so that code which confuses their kinds deletes too much. Every value is
 unique, so that a read shows which life it is from.
 """
 
@@ -19,7 +22,12 @@ from fencepost.model.metadata.records import SCRAM_MECHANISMS
 NAME, GROUP_WITH_MEMBERS = EXTRA_TOPICS
 #: Settings that have no effect in the model.
 _SETTINGS = ("retention.ms", "segment.ms", "retention.bytes")
+#: Settings, quotas and offsets take their values from one counter, which starts here.
 _FIRST_VALUE = 2_000_000
+#: Three life cycles set quotas, perhaps of the same user. Each has its own names, so that they do not interfere.
+_OWN_QUOTAS = QUOTAS[:2]
+_QUOTA_BESIDE_CREDENTIALS = QUOTAS[2]
+_QUOTAS_BESIDE_TOPIC = QUOTAS[3:]
 #: The range of the retention of a commit whose offsets are meant to expire.
 _RETENTION_US = (1_000, 1_000_000)
 
@@ -50,6 +58,7 @@ class LifeCycles:
         # These choices hold for all lives of a seed, so that each life meets what the one before has left.
         self._topic = rng.choice(TOPICS)
         self._resource = f"{rng.choice(('topic', 'group'))}:{NAME}"
+        # An entity without a name stands for the default of all users or clients.
         self._entity = rng.choice((f"user:{NAME}", f"client:{NAME}", "user:", "client:"))
         self._partition = rng.choice(partitions)
         self._members = rng.sample(range(clients), 2)
@@ -76,11 +85,13 @@ class LifeCycles:
         return self._life_of(self._acl_entries(self._resource))
 
     def quotas(self) -> Operations:
-        return self._life_of(self._named("alter-client", self._entity, QUOTAS[:2]))
+        return self._life_of(self._named("alter-client", self._entity, _OWN_QUOTAS))
 
     def credentials(self) -> Operations:
         """Return the life of a user's credentials. ZooKeeper stores them in one znode with the user's quotas."""
-        return self._life_of(self._named("alter-client", f"user:{NAME}", (*SCRAM_MECHANISMS, QUOTAS[2])))
+        return self._life_of(
+            self._named("alter-client", f"user:{NAME}", (*SCRAM_MECHANISMS, _QUOTA_BESIDE_CREDENTIALS))
+        )
 
     def offsets(self) -> Operations:
         """Return the life of a group that has offsets and no members."""
@@ -99,6 +110,7 @@ class LifeCycles:
         return [*(write() for write, _ in (*used, *changed)), *(removal for _, removal in rng.shuffled(used))]
 
     def _named(self, f: str, key: str, names: Sequence[str]) -> list[Entry]:
+        """Return an entry for each of these settings of the object `key`, in random order. None removes a value."""
         removals = [{"f": f, "key": key, "name": name, "value": None} for name in self._rng.shuffled(names)]
         return [(partial(self._with_value, removal), removal) for removal in removals]
 
@@ -140,6 +152,7 @@ class LifeCycles:
     def producer(self) -> Operations:
         """Return the life of an idempotent producer: it replaces the one before, and writes in two epochs."""
         return [
+            # The first write of each epoch restarts the producer: "close" gets a new id, "bump" a new epoch.
             {**self._produce(*self._partition), **({} if place else {"restart": restart})}
             for restart in ("close", "bump")
             for place in range(self._rng.between(1, 3))
@@ -164,7 +177,7 @@ class LifeCycles:
         entries = [
             *self._setting_entries(NAME)[:1],
             *self._acl_entries(f"topic:{NAME}")[:1],
-            *self._named("alter-client", f"user:{NAME}", QUOTAS[3:]),
+            *self._named("alter-client", f"user:{NAME}", _QUOTAS_BESIDE_TOPIC),
             *self._offset_entries(NAME)[:partitions],
             *self._offset_entries(self._topic)[:1],
         ]
@@ -185,7 +198,7 @@ class LifeCycles:
             {
                 **group,
                 "client": client,
-                "second_consumer": True,
+                "second_consumer": True,  # the client's first consumer stays in its usual group
                 "topics": [self._topic],
                 "instance": rng.choice((None, f"returning-{client}")),
             }

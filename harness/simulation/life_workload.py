@@ -105,7 +105,9 @@ def _lives(life: Callable[[], Operations], life_us: int, rng: Stream, clients: i
     steps += last[: rng.below(len(last) + 1)]
     # The gaps are relative lengths. They are scaled so that, with one more at the end, they fill the fault phase.
     gaps = [0 if rng.chance(1, 4) else rng.between(1, 1000) for _ in steps]
-    total, at_us, client = sum(gaps) + rng.between(1, 1000), times.faults_us, rng.below(clients)
+    total = sum(gaps) + rng.between(1, 1000)
+    at_us = times.faults_us
+    client = rng.below(clients)
     writes = []
     for step, gap in zip(steps, gaps, strict=True):
         at_us += span_us * gap // total
@@ -134,6 +136,7 @@ def thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Opera
         for place, operation in enumerate(plain)
         if operation["f"] in _THINNED
         and _is_in_fault_phase(operation, times)
+        # Keep the rare ones: those that restart a client, stall it, or have several batches in flight.
         and operation.keys().isdisjoint(("restart", "busy_us", "batches"))
     ]
     dropped = set(rng.sample(places, min(number, len(places) // 4)))
@@ -151,6 +154,7 @@ def _reads_of(write: dict[str, Any], rng: Stream) -> Operations:
     elif f in ("create-topic", "alter-config"):
         reads = [{"f": "describe-config", "key": key}]
     elif f == "delete-topic":
+        # The user with the topic's name must keep its quotas, and the topic's committed offsets must go.
         reads = [{"f": "describe-topics"}, {"f": "describe-client", "key": f"user:{key}"}, *_offset_reads(write)]
     elif f in ("create-acl", "delete-acl"):
         reads = [{"f": "describe-acls", "key": key}]
@@ -196,6 +200,7 @@ def _final_reads(writes: Operations, rng: Stream, times: Phases) -> Operations:
 
 def generate_client_settings(rng: Stream, clients: int, times: Phases) -> Operations:
     """Return quotas and credentials for a migration: set before the faults, and some changed or deleted later."""
+    # Each change is (time, entity, name, whether it sets the value or deletes it).
     first = [(times.faults_us // 2, *setting, True) for setting in _CLIENT_SETTINGS]
     later = [
         (rng.between(times.faults_us, times.heal_us), *rng.choice(_CLIENT_SETTINGS), rng.chance(3, 4))

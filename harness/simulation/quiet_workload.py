@@ -1,7 +1,12 @@
-"""Let a generated workload fall quiet, so that nothing repairs what the last faults have left.
+"""Removes from the end of a generated workload the operations that could repair a stuck coordinator.
 
-A member that joins or leaves starts a new rebalance, and a new producer ends the open transaction of its id. Both hide
-a coordinator that is stuck. So from some time on, the clients only write, read and commit, until the service tests.
+Some simulated runs stop their faults early, at `quiet_us`, to see whether the cluster recovers unaided. But a member
+that joins or leaves starts a new rebalance, and a new producer ends the open transaction of its id. Both hide a
+coordinator that is stuck. So from that time on, the clients only write, read and commit.
+
+An operation is a dict with a kind (`f`), a start time (`at_us`) and a client. The recovery period begins at
+`times.heal_us`, and its operations have the field `quiet`. "load" is ordinary traffic, which is dropped once the
+cluster has recovered. "service" marks the closing tests that everything works again, which begin by `services_us`.
 """
 
 from operator import itemgetter
@@ -29,9 +34,10 @@ def falling_quiet(
         for operation in operations
         if operation["at_us"] < quiet_us
         or operation.get("quiet") == "service"
-        or operation.get("retry")
+        or operation.get("retry")  # administration that must succeed, such as the removal of a DENY ACL
         or (_is_steady(operation) and rng.chance(1, 2))
     ]
+    # Repeat each client's last ordinary poll until the closing tests, without its marks of the recovery period.
     polls = {one["client"]: one for one in operations if one["f"] == "poll" and _is_steady(one)}
     interval_us = max(client.max_poll_interval_us // 2, client.heartbeat_interval_us)
     for last in polls.values():
@@ -42,5 +48,7 @@ def falling_quiet(
 
 
 def _is_steady(operation: dict[str, Any]) -> bool:
-    is_own = operation["f"] != "poll" or membership(operation["client"]).items() <= operation.items()
-    return operation["f"] in _STEADY and is_own and operation.keys().isdisjoint(_DISTURBING)
+    """Whether the operation is ordinary traffic, which changes no group's members and replaces no producer."""
+    # A poll with another group, topics or instance id than the client's usual ones would cause a rebalance.
+    keeps_membership = operation["f"] != "poll" or membership(operation["client"]).items() <= operation.items()
+    return operation["f"] in _STEADY and keeps_membership and operation.keys().isdisjoint(_DISTURBING)

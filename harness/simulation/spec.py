@@ -51,6 +51,7 @@ GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
 MIN_DURATION_US = 1_000_000
 #: This share of the generated KRaft clusters runs transactions, in percent, if their seed `varies_clients`.
 _TRANSACTIONS_PERCENT = 40
+#: A profile is a set of default settings. These two have shortened timeouts.
 _SHORT_TIMES = ("campaign", SHORTENED)
 
 
@@ -176,6 +177,8 @@ def uses_transactions(spec: RunSpec) -> bool:
         return spec.workload_kind == TRANSACTIONS
     if spec.producer_properties.get("transactional.id"):
         return True
+    # Nobody has asked for transactions, so the seed decides. In ZooKeeper mode a few fixed seeds get them, unless the
+    # consumers are those before Kafka 0.9. In KRaft mode a random share of the seeds does.
     if spec.draws_cluster and feature_of(spec.mode, spec.seed) == Feature.TRANSACTIONS:
         return not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     is_chosen = Stream(spec.seed, "which workload").chance(_TRANSACTIONS_PERCENT, 100)
@@ -183,7 +186,10 @@ def uses_transactions(spec: RunSpec) -> bool:
 
 
 def varies_clients(seed: int) -> bool:
-    """Return whether the seed may choose transactions or a way to rebalance: not if it repeats a single sequence."""
+    """Return whether the seed may choose transactions or a way to rebalance.
+
+    One seed in five may not: it is reserved for repeating a single hand-written sequence of faults.
+    """
     return use_of(seed) != SINGLE_SEED
 
 
@@ -192,6 +198,7 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
     if spec.mode != "zk" and spec.consumer_config:
         name, value = next(iter(spec.consumer_config.items()))
         raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
+    # The `..._with` functions add the settings that the enabled bugs need.
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     servers = kafka_config_with(spec.bugs, spec.mode, spec.properties)
     if (release := spec.release) is not None:
@@ -242,13 +249,23 @@ def _loses_majority(spec: RunSpec) -> bool:
         for fault in spec.faults or ()
         if has_trait(str(fault.get("kind")), Trait.WIPES_DISK) and fault.get("asked")
     ]
+    # A target names a node by its id, or by a role such as the active controller.
     by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
     wiped: int = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers
 
 
 def asked_in_header(faults: Sequence[dict[str, Any]]) -> Header:
-    """Return the header fields that describe the schedule."""
+    """Return the header fields that describe the schedule.
+
+    The header is stored with the history, and tells the checkers which faults had to happen. These fields of a fault
+    count:
+
+    - `asked`: it is injected even if it destroys the last copy of committed data.
+    - `beyond`: likewise, and afterwards only the rules that must survive such a loss are checked.
+    - `until`: it ends when a failpoint is hit.
+    - `draws`: the number of its random stream. Generated faults have it, so one without it is hand-written.
+    """
     return Header(
         asked=sorted({fault["kind"] for fault in faults if fault.get("asked")}),
         beyond=sorted({fault["kind"] for fault in faults if fault.get("beyond")}),

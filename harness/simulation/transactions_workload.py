@@ -18,6 +18,10 @@ episodes:
 - *denied*: an ACL refuses a transaction's second batch, so the producer must go on after a gap in its sequences.
 
 After the heal every id is initialised again and commits. Then the partitions are read at read_committed too.
+
+An operation is a dict with a kind (`f`), a time and a client; in a transaction, `key` is the transactional id. Faults
+last from `times.faults_us` to the heal, `times.heal_us`. Later operations have the field `quiet`: "load" for ordinary
+traffic, and "service" for the closing tests that everything works again.
 """
 
 from collections.abc import Callable
@@ -49,7 +53,9 @@ PREFIX = "app"
 DOOMED_TOPIC = "scratch"
 #: A group without members, whose clients assign their partitions themselves.
 MANUAL = "manual"
+#: The numbers of the clients in each role.
 _PRODUCERS, _WORKERS = (0, 1, 3), (2, 4, 5)
+#: (episode, weight). An episode is a few related operations. Every seed has the common ones.
 _COMMON = (("txn", 15), ("burst", 7), ("transform", 20), ("newcomer", 6))
 _RARE = (
     ("empty", 3),
@@ -89,7 +95,8 @@ def with_transactions(
     """
     generator = _Generator(rng, clients, replication_factor, config, times, isolation_level)
     kept = [operation for operation in plain if not _is_thinned(operation) or rng.chance(_KEPT, 100)]
-    begin_us, end_us = times.faults_us * 6 // 10, services_us(times)
+    begin_us = times.faults_us * 6 // 10  # in the warm-up, after the topics are created
+    end_us = services_us(times)
     added = generator.beginning(begin_us)
     at_us = begin_us
     while True:
@@ -104,6 +111,7 @@ def with_transactions(
 
 
 def _is_thinned(operation: dict[str, Any]) -> bool:
+    """Whether the operation may be dropped: ordinary traffic, but no closing test, restart, stall or the like."""
     return (
         operation["f"] in _THINNED
         and operation.get("quiet") != "service"
@@ -205,6 +213,8 @@ class _Generator:
     def service_tests(self, at_us: int) -> Operations:
         """Return the tests of all ids and the final reads. A test can block its client, so the groups' come first."""
         times = self._times
+        # The coordinator must abort an abandoned transaction unaided, so its id gets no test, unless its timeout is too
+        # long for the recovery period.
         longest_us = (times.final_us - times.heal_us) // 4 - self._config.kafka.transaction_abort_interval_us
         ids = [
             (key, client)
@@ -269,6 +279,7 @@ class _Generator:
     def _send(self, topic: str | None = None) -> list[Any]:
         rng = self._rng
         step = ["send", topic or rng.weighted(tuple(zip(TOPICS, (6, 2, 1), strict=True))), rng.below(PARTITIONS)]
+        # The optional last argument is the number of records.
         return [*step, 2] if rng.chance(1, 6) else step
 
     def _pause_us(self) -> int:
@@ -281,6 +292,7 @@ class _Generator:
         rng, steps = self._rng, list[list[Any]]()
         for _ in range(rng.between(1, 3)):
             steps.append(["poll"] if rng.chance(1, 4) else self._send())
+            # Then nothing, a flush, a pause, or the same step again.
             steps += rng.weighted((([], 4), ([["flush"]], 1), ([self._pause()], 1), ([steps[-1]], 1)))
         return steps
 
@@ -329,6 +341,7 @@ class _Generator:
         ]
 
     def _transform(self, at_us: int) -> Operations:
+        """A worker's transaction. In a third of them, another client reads the group's offsets while it is open."""
         rng = self._rng
         if rng.chance(2, 3):
             work = self._work(at_us)
@@ -350,6 +363,7 @@ class _Generator:
     def _timeout(self, at_us: int) -> Operations:
         rng = self._rng
         operation = self._txn(at_us, [], rng.choice(("commit", "commit", "abort")))
+        # Pause for the timeout and up to 1.5 of the coordinator's checks, so that its abort races with the producer.
         pause_us = operation["timeout_us"] + self._config.kafka.transaction_abort_interval_us * rng.between(0, 15) // 10
         if at_us + pause_us * 3 // 2 >= self._times.heal_us:
             return self._plain(at_us)
@@ -387,6 +401,7 @@ class _Generator:
         else:
             own = self._work(at_us, rng.choice(([pause], [["offsets"], pause])), "commit")
             rival = {**own, "steps": []}
+        # The rival is any other client. That of a worker, which has an `output` topic, is another worker.
         client = (own["client"] + 1 + rng.below(max(1, self._clients - 1))) % self._clients
         if "output" in rival:
             others = [worker for worker in self._workers if own["key"] != f"{self._prefix}-worker-{worker}"]
@@ -399,6 +414,7 @@ class _Generator:
         rng, client = self._rng, self._config.client
         worker, other = rng.sample(self._workers, 2)
         how = "leave" if self._is_static or rng.chance(3, 4) else "crash"
+        # The time in which the group gives the zombie's partitions to the other worker.
         away_us = 2 * client.heartbeat_interval_us + (client.session_timeout_us if how == "crash" else 0)
         if at_us + 2 * away_us >= self._times.heal_us:
             return self._transform(at_us)

@@ -19,7 +19,7 @@ that the next write would repair. If the load varies by seed, these partitions a
 that, and the clients start 5 to 40 operations per second. In half of those seeds, idempotent producers often have
 several batches in flight, so the leader can change between two batches.
 
-After the heal the load continues at half the rate, without reassignments and denials, and all denials are deleted. Late
+The heal ends all faults. The load goes on at half the rate, without reassignments, and all denials are deleted. Late
 in the recovery period the load ends and every service is tested once: a consumer of each group leaves, rejoins, polls
 and commits; a topic and an ACL are created; a setting is changed; and a producer with retries writes to each partition.
 The final reads end the run. These tests start early if the cluster has recovered (`brought_forward`). An operation's
@@ -123,7 +123,8 @@ def generate_workload(
     generator = _WorkloadGenerator(rng, shape, config, client, times, topic_config, varies)
     operations = generator.preparations(times.faults_us * _CREATE_AT // 10)
     mean_us = 1_000_000 // (rng.weighted(_LOADS) if varies else _LOAD)
-    at_us, are_denials_deleted = times.faults_us * 6 // 10, False
+    at_us = times.faults_us * 6 // 10  # the load starts in the warm-up, which ends at `faults_us`
+    are_denials_deleted = False
     end_us = services_us(times)
     while at_us < end_us:
         quiet = at_us >= times.heal_us
@@ -171,6 +172,7 @@ def keeping_placement(
         if not wanted or len(set(wanted) & set(shape.broker_ids())) < len(wanted):
             kept.append(operation)  # also the requests that are invalid on purpose
         elif topic_of(operation["key"]) not in assignments:
+            # Take the first broker of each rack, then the second of each, and so on. The wanted ones come first.
             brokers = list(dict.fromkeys([*wanted, *shape.broker_ids()]))
             names = [racks.get(broker) for broker in brokers]
             place_in_rack = {broker: names[:place].count(names[place]) for place, broker in enumerate(brokers)}
@@ -308,7 +310,7 @@ class _WorkloadGenerator:
         closed = config.authorizer_class_name and not config.allow_everyone_if_no_acl_found
         self._opened = (*_EVERYTHING, *_ACL_RESOURCES) if closed else _ACL_RESOURCES
         # Seeds differ in the size of their batches and in their use of idempotence.
-        self._idempotent = rng.choice((0, 1, 2))
+        self._idempotent_halves = rng.choice((0, 1, 2))  # none, half or all of the writes with acks=all
         self._largest_batch = rng.choice((1, 1, 3))
         self._settings = 0
         begin_us = rng.between(times.faults_us, times.heal_us)
@@ -318,8 +320,8 @@ class _WorkloadGenerator:
         self._partitions = [(topic, index) for topic, index in partitions_of(TOPICS)]
         #: The number of partitions of each extra topic that should exist.
         self._extra: dict[str, int] = {}
-        self._denials: Operations = []
-        self._denied: Operations = []
+        self._denials: Operations = []  # the DENY ACLs that are in force
+        self._denied: Operations = []  # all that were ever created
 
     # --- the warm-up and the heal ---------------------------------------------------------------------------------
 
@@ -396,7 +398,7 @@ class _WorkloadGenerator:
             "partition": partition,
             "count": rng.between(1, self._largest_batch),
             "acks": acks,
-            "idempotent": acks == -1 and rng.below(2) < self._idempotent,
+            "idempotent": acks == -1 and rng.below(2) < self._idempotent_halves,
         }
 
     # --- episodes -------------------------------------------------------------------------------------------------

@@ -1,4 +1,12 @@
-"""`fencepost advise`: which failures lose data or stop this cluster, and which changes help?"""
+"""`fencepost advise`: which failures lose data or stop this cluster, and which changes help?
+
+The command reads the user's files or running cluster, simulates failures of it, and prints a table. A *row* of that
+table is a kind of failure, such as `broker` or `disk`. A *gate* is a row that --must-survive or --must-stay-writable
+names; if there are gates, only they decide the exit code. A *fact* is something about the deployment on which a row
+depends, such as that the brokers run on separate machines.
+
+This module declares the options and calls the steps in order. Its imports are late, so that `--help` is fast.
+"""
 
 import contextlib
 import textwrap
@@ -96,7 +104,7 @@ def advise(migration: bool, partitions: int | None, topics: int | None, jobs: in
     for name, other in (("patch", "reassignment"), ("reassignment", "patch")):
         if options[name]:
             refuse((other, "migration", "form", "as_json", "verbose"), f"cannot be used with --{name}; use one of them")
-            options["budget"] = 0
+            options["budget"] = 0  # no minimal failure is printed, so none is shrunk
     if not migration:
         refuse(("partitions", "topics"), "use it with --migration")
         return _advise_failures({**options, **_FIXED}, jobs, form)
@@ -126,7 +134,10 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.terminal.progress import Progress
     from fencepost.model.configuration.effective import SHORTENED_BY
 
-    plan, is_short = _plan(options, jobs, form), form == "text" and not options["verbose"]
+    plan = _plan(options, jobs, form)
+    is_short = form == "text" and not options["verbose"]
+
+    # Read the cluster. The spec is the input of its simulation, here without any random settings.
     asked = build_spec(options["first"], options, each_topic=True, prints_notes=not is_short, any_release=True)
     asked = _without_retention(asked)
     given = asked.configuration
@@ -134,6 +145,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     release = releases.release_of(asked.spec.mode, options["kafka_version"], asked.release)
     spec = releases.with_release_defaults(replace(asked.spec, draws_cluster=False), release)
     deployment = deployment_of(given.description, spec, _vouched(options), named(options, "broker_property"))
+    # Topics with the same settings form a group, which is simulated once.
     groups = inputs.subjects_of(
         spec, given.description, asked.weak_partitions, [given.producers, given.consumers], deployment
     )
@@ -142,6 +154,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     assessment.check_gates(groups, plan)
     check_store(plan.store)
     remove_junit(options["junit"])
+    # Simulate the failures of each row, and shrink a run that loses data.
     cluster = replace(cluster_under_test(spec), release=release.name)
     with pools(options["dask"], jobs) as make_pool, Progress() as watch:
         advice = assessment.advise(
@@ -149,11 +162,13 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         )
     # Without files the timeouts are a tenth of Kafka's defaults, unless the user has asked for exactly those.
     times = SHORTENED_BY if spec.profile == "campaign" and options["profile"] is None else cluster.times_divided_by
+    # Only the long answer says how long consumers stall. Ctrl-C skips that measurement.
     stalls = None
     if not is_short and not advice.interrupted:
         with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
             watch.begin("simulating an open transaction and rebalances")
             stalls = measure_stalls(groups[0].spec, is_shortened=times > 1)
+    # Turn the proposed changes into edits of the user's files and a reassignment, and print the answer.
     remedies = remedies_of(advice, advise_patch.given_input(given, options["producer_properties"]))
     answer = advise_output.Answer(advice, asked, cluster, times=times, remedies=remedies, stalls=stalls)
     if options["patch"]:
@@ -196,6 +211,7 @@ def _rows(options: dict[str, Any], name: str) -> tuple[str, ...]:
 
 
 def _vouched(options: dict[str, Any]) -> set[FactName]:
+    """Return the facts that --assume names. Raises InputError for an unknown one."""
     known = [name.value for name in FactName]
     names = [name.strip().lower() for given in options["assume"] for name in given.split(",")]
     for name in names:

@@ -55,8 +55,12 @@ _NARROWEST = 66
 class Answer:
     """The advice with its input.
 
+    advice: the results of the simulations: a table of rows for each group of topics, and one shrunk run with a loss.
+    asked: the user's options and files. Its `may_decide` has settings that are not simulated but may matter.
+    cluster: the simulated configuration, for printing. Its `surprises` are remarks, and their classes tell their kinds.
+    remedies: the proposed changes as edits of the user's files, and as a reassignment of partitions.
     times: the factor by which the simulation shortened the cluster's times.
-    stalls: None if they were not measured.
+    stalls: how long an open transaction or a rebalance stops consumers; None if that was not measured.
     """
 
     advice: Advice
@@ -127,10 +131,11 @@ def as_shown(answer: Answer) -> ClusterUnderTest:
     their own replication factors.
     """
     cluster, topics = answer.cluster, answer.asked.topics
-    if not cluster.is_own:
+    if not cluster.is_own:  # the user has configured nothing
         return cluster
     has_new_topics = any(group.subject.has_new_topics for group in answer.advice.groups)
-    unused = [] if has_new_topics or not all(topic.replicas for topic in topics) else ["default.replication.factor"]
+    needs_default_factor = has_new_topics or not all(topic.replicas for topic in topics)
+    unused = [] if needs_default_factor else ["default.replication.factor"]
     return replace(
         cluster,
         times_divided_by=1,
@@ -141,10 +146,13 @@ def as_shown(answer: Answer) -> ClusterUnderTest:
 
 def print_screen(answer: Answer) -> None:
     """Print the default answer. It is wrapped in a pipe too, because its table is."""
-    page, cluster, advice = Printer(), as_shown(answer), answer.advice
+    page = Printer()
+    cluster = as_shown(answer)
+    advice = answer.advice
+    # Of the settings that are not simulated, only those that affect no row become notes.
     harmless = {name: does for name, does in answer.asked.may_decide.items() if UNMODELLED[name].reach is Reach.NOTHING}
     remarks = (*cluster.surprises, *answer.asked._replace(may_decide=harmless).warnings, *answer.asked.notes)
-    # The numbered changes have these kinds.
+    # Remarks of these kinds are among the numbered changes already.
     notes = [line for line in remarks if not isinstance(line, NoEffect | EphemeralStorage | TooFewBrokersForGroups)]
     notes[:0] = fact_notes(advice.deployment)
     release = f"Kafka {advice.release.name}{'' if advice.release.source else ' (assumed; see --kafka-version)'}"

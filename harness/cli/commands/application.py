@@ -1,4 +1,11 @@
-"""`fencepost exec` and `fencepost cluster`: test your own application against a simulated cluster."""
+"""`fencepost exec` and `fencepost cluster`: test your own application against a simulated cluster.
+
+Both read their options into a `Deployment` (the cluster, the user's programs, and what to check) and a list of
+`Schedule`s (the faults of one run: a built-in scenario such as `lost-ack`, or a file). `exec` wraps the deployment in a
+`Plan`, which can perform runs, and `run_plan` chooses how many: one for each schedule, a campaign of many seeds, or a
+sweep, which fails each request in each way. A plan `is_exact` in virtual time, where runs repeat exactly. A schedule
+`is_optional` if only `--schedule all` selected it; it is then dropped where it does not apply.
+"""
 
 import contextlib
 import sys
@@ -220,7 +227,7 @@ def _init(words: Sequence[str], options: dict[str, Any]) -> int:
 
 
 def _refuse_misplaced_schedule(words: Sequence[str]) -> None:
-    """The run would have no faults, and be VALID."""
+    """Refuse our options after the user's command. They would go to that, and a run without faults would be VALID."""
     if "--sweep" in words:
         raise InputError("--sweep comes after the command, so no fault would be injected; put it before the command")
     for option, name in pairwise(words):
@@ -242,6 +249,7 @@ def plan_of(words: Sequence[str], options: dict[str, Any], file: "ConfigFile | N
     schedules, deployment = read_deployment(options, words, file)
     if deployment.setup is None:  # a setup may yet build the programs
         _require_programs(deployment)
+    # The program's own output goes to stdout only in a single run with a verdict in text.
     output = STDERR if options["as_json"] or schedules[1:] or is_campaign(options) else STDOUT
     return Plan(deployment, real_time.perform, output, draw_from=options["faults"]), schedules
 
@@ -292,7 +300,8 @@ def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = No
         plan = on_its_clock(plan, options, sys.argv[1:])
     if not plan.is_exact:
         refuse(["dask"], "use it with --virtual-time")
-    if (instead := click.get_current_context().obj) is not None:  # `replay` has read a stored command line
+    # `replay` and `shrink` parse a stored command line only to get its plan. They pass a function that takes it.
+    if (instead := click.get_current_context().obj) is not None:
         return int(instead(plan))
     with interruptible(), suggesting_skips(plan, options):
         if _is_sweep(options):
@@ -340,7 +349,8 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.terminal.progress import Progress
     from fencepost.harness.text.printer import Printer
 
-    (schedules, deployment), as_json = read_deployment(options), options["as_json"]
+    schedules, deployment = read_deployment(options)
+    as_json = options["as_json"]
     if "all" in options["schedule"]:
         # They are injected together, so none may need the application's process, or keep brokers down for long.
         unfit = [
@@ -454,6 +464,7 @@ def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]
     names = list(SCENARIOS) if text == "all" else text.split(",")
     unknown = [name for name in names if name.partition(":")[0] not in SCENARIOS]
     if not unknown:
+        # In SCENARIO:NAME, the label after the colon aims the faults at one service or group.
         parts = [(whole, *whole.partition(":")) for whole in names]
         return [Schedule(name, [whole], text == "all", Aim(label)) for whole, name, _, label in parts], mode
     if not Path(text).exists() and text not in examples():

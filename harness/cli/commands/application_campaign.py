@@ -49,7 +49,8 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
     first = options["seed"] if options["first"] is None else options["first"]
     options = {**options, "first": first, "jobs": wanted_jobs(plan, options)}
     check_options(plan, schedules, options)
-    series, files = ScheduleRunner(plan, 1, lambda: remove_junit(options["junit"]), is_quiet=True), changed_at()
+    series = ScheduleRunner(plan, 1, lambda: remove_junit(options["junit"]), is_quiet=True)
+    files = changed_at()
     reference = series.run_without_faults()
     assert reference.result is not None
     if not can_go_on(reference.result, series, schedules):
@@ -57,8 +58,11 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
         return application_output.conclude([never_valid(plan, reference)], False, plan.name, options)
     options["jobs"] = possible_jobs(plan, options, files)
     schedules, notes = applicable(plan, series.reference, schedules) if schedules else ([], [])
+    # The subject performs the run of each seed. The spec only describes the cluster to the campaign, and tells it
+    # whether the faults are given (a list) or generated (None) from the kinds of --faults.
     spec = replace(reference.result.run.spec, faults=[] if schedules else None, draw_from=plan.draw_from, duration_us=1)
     subject = ApplicationSubject(plan, series.reference, schedules)
+    # `fencepost client` puts a sweep first: one run for each error of each request. These are the `leading_seeds`.
     if (with_sweep := options.get("with_sweep")) is not None:
         subject = with_sweep(subject, reference.result, first)
     runs = None if options["runs"] is None else options["runs"] + subject.leading_seeds
@@ -94,7 +98,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: dict[str, 
 
 
 def wanted_jobs(plan: Plan, options: Mapping[str, Any]) -> int:
-    """Return the value of --jobs, or its default."""
+    """Return the value of --jobs, or its default: all CPUs in virtual time, where runs are exact, and otherwise 1."""
     return int(options["jobs"] or (available_cpus() if plan.is_exact else 1))
 
 
@@ -142,14 +146,19 @@ def changed_at() -> dict[str, int]:
 
 
 def can_go_on(result: ApplicationResult, series: ScheduleRunner, schedules: Sequence[Schedule]) -> bool:
-    """Whether runs with faults can say anything. A busy machine may be less so in the next run."""
+    """Whether runs with faults can say anything, given the result of the run without faults.
+
+    Faults need a given schedule, or a step of the application to aim at, such as a commit. And that run must be valid.
+    It may also be unknown only because the machine was busy, unless later runs compare their output with it
+    (`needs_baseline`).
+    """
     is_busy = result.verdict == "unknown" and all(gap.kind.reported == GapKind.ENVIRONMENT for gap in result.run.gaps)
     has_steps = bool(schedules or (series.reference.profile and series.reference.profile.points))
     return has_steps and (result.verdict == "valid" or (is_busy and not series.plan.needs_baseline))
 
 
 def never_valid(plan: Plan, reference: Outcome) -> Outcome:
-    """Return the run without faults as the campaign's only result."""
+    """Return the run without faults as the campaign's only result. No fault was tested, so VALID becomes UNKNOWN."""
     if reference.result is not None and reference.verdict == "valid":
         why = "the application neither wrote, fetched nor committed, so there is no step to aim a fault at"
         reference.result = reference.result.with_gap(Gap(GapKind.FAULT_MISSED, why))

@@ -1,4 +1,12 @@
-"""Chooses the clock of `exec` and `client`: real time, `--skip-waits` or `--virtual-time`."""
+"""Chooses the clock of `exec` and `client`: real time, `--skip-waits` or `--virtual-time`.
+
+These commands run the user's program against a simulated cluster, and their `Plan` says how a run is performed. With
+`--skip-waits` the clock jumps forward whenever the programs and the cluster all sleep. With `--virtual-time` a Python
+program runs inside the simulation, and the plan `is_exact`: its runs repeat exactly.
+
+An option is either typed on the command line or comes from `fencepost.toml`. `refuse` raises InputError only for a
+typed one.
+"""
 
 import contextlib
 import os

@@ -3,6 +3,10 @@
 An outcome is the result of one schedule: the run without faults (the reference), a scenario, or a file of faults. One
 outcome is printed in full. Several get a verdict on all, a list by verdict, and the details of the first that did not
 pass. A failure is reduced if it was repeated and shrunk, and then its smallest run is shown.
+
+Lines are added to a `Screen` with a label and a `Rank`; it leaves out the lowest ranks if they do not fit. The `data`
+of a result is its JSON form. Its claims are what the run was to show, and its gaps are why it could not. An outcome
+`is_accepted` if it failed only by a known bug of a client that --accept names.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -61,11 +65,13 @@ def reduce_exact_failures(plan: Plan, outcomes: Sequence[Outcome], options: dict
 def add_reduced(screen: Screen, one: Reduced) -> None:
     """Add whether a failure has returned, and the faults that it needs."""
     how = f"returned in {one.returned} of {count(one.repeats, 'repeat')}"
+    # In virtual time a repeat must have the very same history, so the number of repeats says nothing.
     if one.is_exact and one.digests:
         returned = "returned, but in another run" if one.returned else "did not return"
         how = "repeats exactly" if one.difference is None and one.returned else returned
     screen.listed("repeat", [f"{one.rule} of seed {one.seed} {how}"] if one.repeats else [])
     screen.listed("differs", [one.difference] if one.difference else [])
+    # Runs beyond the plain repeats were attempts to shrink. `before` is the original number of faults.
     if one.runs > one.repeats or len(one.faults) < one.before:
         effort = f"({count(one.runs, 'run')}, {clock(one.elapsed_s)})"
         part = f", with only {one.part}" if one.part else ""
@@ -101,6 +107,7 @@ def _when(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> st
     trigger = fault.get("at_point")
     if trigger is None:
         return f"at {rounded_duration(fault['at_us'])}"
+    # A trigger may count from an earlier fault, which it names in `after`.
     place = next((place for place, one in enumerate(schedule, 1) if one.get("name", "") == trigger.get("after")), None)
     when = f"{rounded_duration(trigger['delay_us'])} after" if trigger.get("delay_us") else "at"
     if trigger["point"] in (FAULT_BEGAN, FAULT_ENDED):
@@ -171,10 +178,10 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conc
     if verdict == "valid":
         _add_totals(screen, [_data(outcome) for outcome in by_verdict["valid"]], refusals)
         output.add_unchecked(screen, verdict, conclusion.claims)
-    elif told := next((one for one in by_verdict[verdict] if one.result is not None), None):
-        own = _data(told)["application"]["refusals"]
+    elif first := next((one for one in by_verdict[verdict] if one.result is not None), None):
+        own = _data(first)["application"]["refusals"]
         output.add_caveats(screen, verdict, "note", [line for line in refusals if line not in own])
-        _add_outcome(screen, told, is_named=True)
+        _add_outcome(screen, first, is_named=True)
         for other in by_verdict[verdict][1:]:
             if replay := (shrunk_data(other.reduced, None) or _data(other))["replay"]:
                 screen.command("others", replay, Rank.OTHER_OUTCOMES)
@@ -217,12 +224,14 @@ def _add_total(screen: Screen, outcomes: Sequence[Outcome], conclusion: Conclusi
 
 
 def _add_left_to_sweep(screen: Screen, outcomes: Sequence[Outcome], verdict: str) -> None:
+    """After `--schedule all`, say what even that has not tried."""
     if any(outcome.is_of_all for outcome in outcomes):
         left = "each request's errors, unusual input, moved partitions (--sweep)"
         screen.listed("not tried", [left], Rank.ALWAYS if verdict == "valid" else Rank.HINT)
 
 
 def _add_triggered(screen: Screen, outcomes: Sequence[Outcome]) -> None:
+    """If the application reached the trigger of only some scenarios, add the option that selects those."""
     applicable = [one for one in outcomes if one.verdict != NOT_APPLICABLE]
     happened = [one.name for one in applicable if not _is_not_triggered(_data(one))]
     if 0 < len(happened) < len(applicable):
@@ -286,6 +295,7 @@ def _why(outcome: Outcome) -> str:
 
 
 def _has_allowed_damage(data: Mapping[str, Any]) -> bool:
+    """Whether the run had losses, duplicates or the like that --allow accepts."""
     return any(ALLOWED.name in claim["waived"] for claim in data["claims"])
 
 

@@ -1,4 +1,8 @@
-"""`--real-kafka`, for `exec` and `client`."""
+"""`--real-kafka`: makes `exec` and `client` run the user's program against real brokers instead of simulated ones.
+
+These commands first build a `Plan`, which says how a run is performed. Its `time` is the part that provides the cluster
+and the clock, and is replaced here. Options and faults that only the simulated cluster (the model) has are refused.
+"""
 
 from dataclasses import replace
 from typing import Any
@@ -24,6 +28,8 @@ def on_real_kafka(plan: Plan, options: dict[str, Any]) -> Plan:
     from fencepost.harness.real_application.plan import OnRealKafka
     from fencepost.harness.real_application.stand_ins import why_needs_model
 
+    # Check the faults that the user asked for: the kinds in --faults (`draw_from`), and the faults of schedule files.
+    # One with the field `draws` was generated for an earlier run, so it is no reason to refuse.
     named = [{"kind": kind} for kind in map(str.strip, plan.draw_from.split(",")) if kind in KINDS]
     listed = [one for schedule in options.get("schedules", ()) for one in schedule.faults if isinstance(one, dict)]
     if why := why_needs_model([*named, *(fault for fault in listed if "draws" not in fault)]):

@@ -51,14 +51,17 @@ _OF_WHOLE_SWEEP = ("--sweep", "--case", "--jobs", "--time-limit", "--until-failu
 def run_and_print(plan: Plan, options: dict[str, Any]) -> int:
     """Run the sweep, print its verdict, write its page and --junit, and return the exit code. Raises InputError."""
     refuse(["schedule", "runs", "first", "faults", "dask", "budget"], "a sweep chooses its own runs; leave it out")
-    never, seed = read_never(options["never"], plan.deployment.fed), options["seed"]
+    never = read_never(options["never"], plan.deployment.fed)  # the kinds of unusual input to leave out
+    seed = options["seed"]
     options = {**options, "jobs": application_campaign.wanted_jobs(plan, options)}
     application_campaign.check_options(plan, [], options)
     series = ScheduleRunner(plan, seed, lambda: junit.remove_junit(options["junit"]), is_quiet=True)
+    # If the first run changes files in the working directory, parallel runs would share them.
     files = application_campaign.changed_at()
     watched = series.run_without_faults(watching_script(plan.deployment))
     assert watched.result is not None
     if not application_campaign.can_go_on(watched.result, series, []):
+        # The run without faults has not passed, or did nothing that a fault could hit.
         return application_output.conclude([application_campaign.never_valid(plan, watched)], False, plan.name, options)
     how = SweepOptions(
         identity=f"{ApplicationSubject(plan, series.reference).identity()} {seed}",
@@ -98,7 +101,9 @@ def _repeat_line(cell: Cell) -> str:
     """Return the user's command, for this case only."""
     params = click.get_current_context().command.params
     with_value = {name for one in params if isinstance(one, click.Option) and not one.is_flag for name in one.opts}
-    typed, kept = shlex.split(typed_command())[2:], []
+    typed = shlex.split(typed_command())[2:]  # without "fencepost exec"
+    kept = []
+    # Filter our own options, up to the start of the application's command.
     while typed and typed[0].startswith("-") and typed[0] != "--":
         length = 2 if typed[0] in with_value else 1
         if typed[0].partition("=")[0] not in _OF_WHOLE_SWEEP:
@@ -161,10 +166,11 @@ def _add_cause(screen: Screen, cause: Cause, cells: Sequence[Cell], place: int) 
 
 
 def _add_open_cases(screen: Screen, grid: Grid, conclusion: Conclusion) -> None:
-    is_told = conclusion.verdict == "unknown"
-    screen.listed("unknown", [gap.message for gap in conclusion.gaps], Rank.ALWAYS if is_told else Rank.NOTE)
+    """Add the cases that neither passed nor failed: unknown, set aside by --accept, or never triggered."""
+    decides_verdict = conclusion.verdict == "unknown"
+    screen.listed("unknown", [gap.message for gap in conclusion.gaps], Rank.ALWAYS if decides_verdict else Rank.NOTE)
     unknown = next((cell for cell in grid.cells if cell.state is State.UNKNOWN), None)
-    if is_told and unknown is not None and unknown.outcome is not None:
+    if decides_verdict and unknown is not None and unknown.outcome is not None:
         add_details(screen, unknown.outcome.details)
         screen.command("repeat", _repeat_line(unknown))
     for state in (State.ACCEPTED, State.NOT_REACHED):

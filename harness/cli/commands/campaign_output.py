@@ -4,6 +4,9 @@ A *campaign* is many runs, one for each seed, and each leaves a `SeedOutcome`. T
 terminal, as JSON and as JUnit XML. Terminal lines are added to a `Screen`, each with a `Rank`. The screen leaves out
 the lowest ranks until the rest fits, unless `--verbose` is given. A seed that is *set aside* tested nothing by chance,
 and does not count against the verdict.
+
+A campaign with a *subject* tests a user's program or real servers instead of the simulated clients. With `--bug`, the
+*sought* rules are those that must catch that bug. A *branch* is a copy of a seed's run with further faults.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -63,6 +66,7 @@ _EXAMPLES = {
 def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig) -> Callable[[Campaign], None]:
     """Return the function to call after every run."""
     phase = (what, "runs", config.seeds if config.time_limit_s is None else None, config.time_limit_s)
+    # The leading seeds are a sweep, with one run for each error of each request. It has its own progress bar.
     if is_sweeping := config.leading_seeds > 0:
         watch.begin("sweep", "cases", config.leading_seeds)
     else:
@@ -101,7 +105,7 @@ def print_campaign(
         screen.listed("runs", [_runs_words(campaign)], Rank.RUN)
         screen.listed("branches", [campaign.branches.words()] if campaign.config.branches else [], Rank.RUN)
         output.add_cluster(screen, cluster)
-        first, *others = coverage_words(campaign.coverage.to_data(), *_known(campaign))
+        first, *others = coverage_words(campaign.coverage.to_data(), *_coverable(campaign))
         screen.listed("coverage", [first], Rank.DETAIL)
         screen.listed("coverage", others, Rank.VERBOSE)
         _add_untested(screen, campaign)
@@ -237,14 +241,17 @@ def _add_unknown(screen: Screen, campaign: Campaign) -> None:
         if (reason := outcome.reason_kind) is not None and not campaign.config.sets_aside(outcome):
             firsts.setdefault(reason, outcome)
     for place, (reason, first) in enumerate(firsts.items()):
-        others, is_told = campaign.reasons[reason] - 1, place == 0 and campaign.verdict == "unknown"
+        others = campaign.reasons[reason] - 1
+        explains_verdict = place == 0 and campaign.verdict == "unknown"
         more = f"   (and {count(others, 'more seed')} like it)" if others else ""
         row = screen.listed(
-            "unknown", [f"seed {first.seed}: {first.reason}{more}"], Rank.ALWAYS if is_told else Rank.IMPORTANT
+            "unknown", [f"seed {first.seed}: {first.reason}{more}"], Rank.ALWAYS if explains_verdict else Rank.IMPORTANT
         )
-        if is_told or screen.verbose:
+        if explains_verdict or screen.verbose:
             add_details(screen, first.details)
-        screen.command("replay", replay_of(campaign, first), Rank.ALWAYS if is_told else Rank.NEXT_STEP, below=row)
+        screen.command(
+            "replay", replay_of(campaign, first), Rank.ALWAYS if explains_verdict else Rank.NEXT_STEP, below=row
+        )
 
 
 def verdict_words(campaign: Campaign) -> str:
@@ -301,7 +308,7 @@ def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     return f"fencepost run --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_RUN_OPTIONS)}"
 
 
-def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[str]]:
+def _coverable(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[str]]:
     """Return everything that the campaign could cover: kinds of fault, error codes and protocol branches."""
     from fencepost.harness.simulation.execution import branches_of
     from fencepost.model.protocol import errors
@@ -319,7 +326,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     of_model = {
         "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
         "away": campaign.away.to_data(),
-        "never": never_reached(campaign.coverage.to_data(), *_known(campaign)) | untested(campaign)._asdict(),
+        "never": never_reached(campaign.coverage.to_data(), *_coverable(campaign)) | untested(campaign)._asdict(),
         "judged": cluster_under_test(config.spec).to_data(),
         "not_modelled": list(config.not_modelled),
         "may_decide": config.may_decide,
@@ -334,6 +341,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
 def campaign_data(campaign: Campaign) -> dict[str, Any]:
     """Return the JSON fields that every campaign has."""
     outcomes = campaign.all_outcomes
+    # Both are functions. The outcomes are read from a file, which is not worth searching if no seed has failed.
     failures = outcomes if campaign.count("invalid") else tuple[SeedOutcome, ...]
 
     def violations(outcome: SeedOutcome) -> Iterator[dict[str, Any]]:

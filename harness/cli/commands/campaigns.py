@@ -1,4 +1,11 @@
-"""`fencepost campaign`, and `fencepost soak`: a campaign over new seeds that keeps a log."""
+"""`fencepost campaign`, and `fencepost soak`: a campaign over new seeds that keeps a log.
+
+A campaign simulates one run for each seed, in parallel, and then shrinks the first failure of each rule. All seeds
+share one spec, the description of a run that the options give; its `faults` are None unless --schedule lists them.
+`exec` and `real` run their campaigns through `campaign_config` and `run_with_progress` too.
+
+The imports are late, so that `--help` is fast.
+"""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -49,6 +56,7 @@ def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
     from fencepost.model.bugs.catalogue import all_bugs
 
     asked = build_spec(options["first"], options)
+    # A branch is a copy of a seed's run that goes on with further faults.
     branches = shared.branches_asked(
         options, shared.default_branches(asked.spec.mode) if asked.spec.faults is None else 0
     )
@@ -59,13 +67,16 @@ def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
         asked.spec,
         options["seeds"] or (None if options["time_limit"] else _SEEDS),
         options,
+        # The rules that must catch the bugs of --bug.
         sought=tuple(dict.fromkeys(rule for bug in asked.spec.bugs for rule in all_bugs()[bug].rules)),
         branches=branches,
+        # The user's settings that are not simulated, and those of them that could change the verdict.
         not_modelled=tuple(asked.not_modelled),
         may_decide=asked.may_decide,
     )
     cluster = cluster_under_test(asked.spec)
-    done, shrunk = run_with_progress(config, junit, options), {}
+    done = run_with_progress(config, junit, options)
+    shrunk = {}
     try:
         if options["shrinks"] and not done.interrupted:
             with interruptible(), Progress() as watch:
@@ -140,6 +151,7 @@ def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: P
     known = soaks.read_ledger(ledger)
     if known.torn is not None:
         remark(f"{known.torn}: this line is incomplete and is ignored; its seeds are run again")
+    # With `draws_cluster`, each seed chooses its own cluster.
     spec = RunSpec(0, mode, duration_us=duration, draws_cluster=True, workload_kind=options["workload_kind"] or "")
     config = CampaignConfig(
         spec.with_release(options["kafka_version"]), soaks.next_seed(known, mode), seeds, jobs, store

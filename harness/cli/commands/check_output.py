@@ -1,4 +1,8 @@
-"""Prints the result of `fencepost check --model`, and the list of models."""
+"""Prints the result of `fencepost check --model`, and the list of models.
+
+That command checks a recorded history against a model, such as a register. Its result arrives as the dict that `--json`
+prints. `words` in it is the explanation as text: each finding is a line, followed by indented lines with its proof.
+"""
 
 from collections.abc import Iterable
 from typing import Any
@@ -56,6 +60,7 @@ def _first_findings(lines: list[str]) -> list[str]:
     begins = [place for place, line in enumerate(lines) if not line.startswith(" ")]
     first = min(begins[1] if len(begins) > 1 else len(lines), _MOST_LINES_OF_FIRST)
     end = min(begins[MAX_SHOWN] if len(begins) > MAX_SHOWN else len(lines), max(first, _MOST_LINES))
+    # A single line that is left over takes no more room than the notice about it.
     return lines if end == len(lines) - 1 else lines[:end]
 
 

@@ -177,15 +177,18 @@ def _choose_sweep(options: dict[str, Any]) -> None:
         return
     refuse(["schedule"], "a sweep chooses its own faults; leave it out")
     refuse(["real_kafka"], "a sweep needs the simulated cluster; leave it out")
+    # The campaign calls this to put the sweep's cases before its random runs.
     options["with_sweep"] = partial(with_sweep, options["patterns"])
 
 
 def _choose_defaults(options: dict[str, Any]) -> None:
+    """Decide when the campaign ends and how many runs go on at once, unless the user has."""
     from fencepost.harness.search.campaign import available_cpus
 
     if options["runs"] is None and options["time_limit"] is None:
         options |= {"runs": len(options["schedules"])} if options["schedules"] else {"time_limit": _TIME_LIMIT_US}
         options["failures"] = _VIRTUAL_FAILURES if options["virtual_time"] and not options["schedules"] else None
+    # Runs cannot share a fixed port, and real brokers need the CPUs.
     most = 1 if options["port"] or options["real_kafka"] else _MOST_JOBS
     if options["port"] or not options["virtual_time"]:
         options["jobs"] = options["jobs"] or min(most, _JOBS_PER_CPU * available_cpus())

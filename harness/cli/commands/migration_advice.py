@@ -1,8 +1,12 @@
-"""`fencepost advise --migration`: its options and its output.
+"""`fencepost advise --migration`: tells the user what a migration from ZooKeeper to KRaft would mean for a cluster.
 
-It says whether Kafka would accept the cluster's settings for a migration from ZooKeeper to KRaft; a *precondition* that
-`blocks` means that it would not. It then simulates the migration with the given number of partitions, and prints for
-each step how long it takes, the worst effect of one crash, and how to roll back.
+The command calls `numbers` and `check_files` to validate its options, reads the user's files, and then calls
+`advise_migration`. The answer, as text, Markdown or JSON, has two parts:
+
+- Readiness: the preconditions of a migration that the brokers' settings do not meet. With one that `blocks`, Kafka
+  refuses to migrate. The others are only worth a check. This part alone decides the exit code.
+- The steps, from a simulated migration of that size: how long each takes (`advice.figures_us`), the worst effect of one
+  crash during it (`advice.crashes`), and how to roll it back. `WORDS` has the fixed texts of each step.
 """
 
 from dataclasses import replace
@@ -39,8 +43,9 @@ def check_files(options: dict[str, Any]) -> None:
         raise InputError(f"--mode {options['mode']}: leave it out with --migration, which is a mode of its own")
     nodes = describe_cluster(options).nodes
     if mode_of_nodes(nodes) == "kraft":
+        first_file, _ = nodes[0]
         raise InputError(
-            f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "
+            f"{first_file}: process.roles is for KRaft, so there is nothing to migrate; give the file "
             "that a broker on ZooKeeper reads, or leave --migration out"
         )
 
@@ -52,17 +57,25 @@ def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
         raise InputError(f"--partitions {count}: must be at most {MOST_PARTITIONS:,}")
     if topics is not None and topics > count:
         raise InputError(f"--topics {topics}: there are only {count} partitions; each topic has at least one")
-    return count, topics or -(-count // _PARTITIONS_PER_TOPIC)
+    return count, topics or -(-count // _PARTITIONS_PER_TOPIC)  # rounded up
 
 
 def advise_migration(
     asked: RunOptions, partitions: int, topics: int, jobs: int, form: str, dask: str | None, junit: Path | None
 ) -> int:
-    """Print the answer in the given format. The exit code is 1 if a setting blocks the migration."""
-    spec = replace(asked.spec, draws_cluster=False)
-    cluster = cluster_under_test(spec)
+    """Print the answer in the given format. The exit code is 1 if a setting blocks the migration.
+
+    asked: what was read from the options and files: the cluster to simulate (`spec`), its unmet `preconditions`, and
+    the settings that are not simulated but could matter (`may_decide`, in words `warnings`).
+    jobs, dask: where the simulations run: in so many processes, or on this Dask cluster.
+    """
+    spec = replace(asked.spec, draws_cluster=False)  # no random settings
+    cluster = cluster_under_test(spec)  # its description for the output
     is_blocked = any(each.blocks for each in asked.preconditions)
-    upgraded = {name: value for name, value in spec.properties.items() if not is_blocked or name != PROTOCOL_VERSION}
+    upgraded = dict(spec.properties)
+    if is_blocked:
+        # Simulate the cluster after the needed changes. Its inter.broker.protocol.version may be too old to migrate.
+        upgraded.pop(PROTOCOL_VERSION, None)
     benchmark = migration.benchmark_cluster(replace(spec, properties=upgraded), partitions, topics)
     remove_junit(junit)
     if form == "text":
@@ -71,13 +84,15 @@ def advise_migration(
         advice = migration.advise_migration(benchmark, jobs, watch, make_pool)
     if form == "json":
         readiness = {"ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]}
+        # "judged" is the configuration that was simulated.
         data = {"judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide}
         output.print_json(data | readiness)
     elif form == "markdown":
+        # `surprises` are remarks on settings that may not do what the user expects.
         _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *asked.warnings], asked)
     else:
         _print_text(advice, asked)
-    details = (*_preconditions(asked, True), f"replay: {typed_command()}")
+    details = (*_preconditions(asked, blocks=True), f"replay: {typed_command()}")
     write_junit(junit, "advise", lambda: [Case("migration", "invalid" if is_blocked else "valid", _NOT_READY, details)])
     return EXIT_INVALID if is_blocked else EXIT_VALID
 
@@ -89,26 +104,27 @@ def _preconditions(asked: RunOptions, blocks: bool) -> list[str]:
 def _print_text(advice: migration.MigrationAdvice, asked: RunOptions) -> None:
     page = Printer()
     page.line()
-    if blocking := _preconditions(asked, True):
+    if blocking := _preconditions(asked, blocks=True):
         page.line((_NOT_READY, "bold"))
-        page.listed("change", blocking, 2)
+        page.listed("change", blocking, indent=2)
         page.line()
     heading = "After these changes, with" if blocking else "From ZooKeeper to KRaft with"
     page.line(
         (f"{heading} {sizes(advice)}", "bold"), "  ", (f"ABOUT {measured_duration(advice.figures_us['total'])}", "bold")
     )
-    if notes := _preconditions(asked, False):
-        page.listed("check", notes, 2)
-    page.listed("downtime", [totals(advice)], 2)
+    if notes := _preconditions(asked, blocks=False):
+        page.listed("check", notes, indent=2)
+    page.listed("downtime", [totals(advice)], indent=2)
     for number, (step, words) in enumerate(WORDS.items(), 1):
         page.line((f"  {number} {words.does}", "bold"), f"  {measured_duration(advice.figures_us[step])}")
-        page.listed("worst   ", [worst(advice.crashes[step])], 4)
-        page.listed("rollback", [words.back], 4)
+        page.listed("worst   ", [worst(advice.crashes[step])], indent=4)
+        page.listed("rollback", [words.back], indent=4)
     page.line(f"  Times are {basis(advice)}; your own pauses come on top.", hang=2, style="dim")
 
 
 def _print_markdown(advice: migration.MigrationAdvice, cluster: list[str], asked: RunOptions) -> None:
-    blocking, notes = ([f"- {escaped(line)}" for line in _preconditions(asked, blocks)] for blocks in (True, False))
+    blocking = [f"- {escaped(line)}" for line in _preconditions(asked, blocks=True)]
+    notes = [f"- {escaped(line)}" for line in _preconditions(asked, blocks=False)]
     lines = [
         *(f"> {escaped(line)}  " for line in cluster),
         "",

@@ -35,8 +35,12 @@ _RESUME = "--resume-campaign"
 def run_and_print(make_target: "partial[Any]", request: Request, options: dict[str, Any]) -> int:
     """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
     target = make_target()
-    job = Job(make_target, options["bootstrap_server"] is None, request._replace(is_one_of_many=True), options["store"])
+    starts_servers = options["bootstrap_server"] is None
+    # As one of many, a run need not inject every kind of fault that --faults names. The campaign as a whole must.
+    job = Job(make_target, starts_servers, request._replace(is_one_of_many=True), options["store"])
     subject = RealSubject(job, repr(make_target.keywords))
+    # The campaign's code expects the spec of a simulated run. This one is never run. It only tells the mode, and
+    # whether the faults are given (a list) or generated (None) from the kinds of --faults.
     faults = None if request.faults is None else list[dict[str, Any]]()
     spec = RunSpec(0, target.kinds_mode, duration_us=request.duration_us, faults=faults, draw_from=request.selection)
     shared = {**options, "first": request.seed, "dask": None, "resume": options["resume_campaign"]}

@@ -136,15 +136,15 @@ def _managed(options: dict[str, Any]) -> "partial[Any]":
         raise InputError(f"{description.topics[0].origin}: a real run has its own topics; use --topic-config")
     shape = replace(shape_of(options, given, options["clients"]), own_broker_ids=(), own_controller_ids=())
     producer, choice = _clients(options, given)
-    own, topics = (
-        {name: item.value for name, item in one.items.items()} for one in (given.cluster.given, given.topics)
-    )
+    own = {name: item.value for name, item in given.cluster.given.items.items()}  # the user's broker settings
+    topics = {name: item.value for name, item in given.topics.items.items()}
     require_codec(own.get("compression.type"), "--server-properties")
     class_path = class_path_for(options, mode)
     choice.check_brokers(not is_before(release_of(class_path), "4"))
     setup = stored_setup() | ({"mode": mode} if mode == "zk" else {})  # the stored schedule names no mode
     upgrade = options["upgrade_to"] and _upgrade(options["upgrade_to"], mode, class_path)
     if upgrade and schedule is None and options["duration"] is None:
+        # On ZooKeeper each broker restarts twice: for the new code, and for the new inter.broker.protocol.version.
         restarts = 2 * shape.brokers if mode == "zk" else len({*shape.broker_ids(), *shape.controller_ids()})
         options["duration"] = (restarts + 2) * _UPGRADE_STEP_US
     return partial(
@@ -263,10 +263,9 @@ def _clients(options: dict[str, Any], given: "Configuration") -> "tuple[dict[str
     remark(*given.producers.remarks, *given.consumers.remarks)
     if codec := given.producers.items.get("compression.type"):
         require_codec(codec.value, codec.origin)
-    producer, typed = (
-        {name: item.value for name, item in given.producers.items.items()},
-        named(options, "consumer_property"),
-    )
+    producer = {name: item.value for name, item in given.producers.items.items()}
+    typed = named(options, "consumer_property")
+    # An unsupported property of a file is dropped with a remark. One from the command line is passed on to be checked.
     of_file = [item for item in given.consumers.items.values() if item not in typed]
     if unused := [item.name for item in of_file if item.name not in SUPPORTED]:
         remark(f"{options['consumer_properties']}: real consumers do not use {', '.join(unused)}")

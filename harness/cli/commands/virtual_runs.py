@@ -48,7 +48,10 @@ _NO_COMMAND = "it has no command: it is of a test, of real time or of --no-recor
 def replay_application(
     run_dir: Path, at: str | None, as_json: bool, debugs: bool, may_run: bool, verbose: bool
 ) -> int | None:
-    """Run the application again, and return the exit code. Return None if only its recording may be replayed."""
+    """Run the application again, and return the exit code. Return None if only its recording may be replayed.
+
+    debugs: --pdb is given. may_run: --run-application is given.
+    """
     if at is not None and not debugs:
         raise InputError("--run-application: with --at, use it with --pdb")
     command = _permitted(run_dir, may_run)
@@ -132,6 +135,11 @@ def _with_plan(command: StoredCommand, use: Callable[[Plan, VirtualTime], int]) 
 
 
 def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Path, as_json: bool, verbose: bool) -> int:
+    """Run the application again, compare its history with the stored one, and return the exit code.
+
+    The same history is `valid`. Another one is `unknown` if the code of the application or of Fencepost has changed
+    since. Otherwise it is `invalid`: the run is not deterministic.
+    """
     with Progress() as watch:
         result = plan.run(command.run._replace(is_quiet=True), watch)
         compared = replays.replay(run_dir, watch, result.run)
@@ -168,6 +176,7 @@ def _show(screen: Screen, result: ApplicationResult) -> None:
 
 
 def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) -> int:
+    """Run the application again, and enter pdb in its own code once the virtual time `time_us` is reached."""
     time.debug_us = time_us
     try:
         result = plan.run(command.run, NO_PROGRESS)

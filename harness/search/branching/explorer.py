@@ -1,9 +1,17 @@
-"""Tries the branches of one seed.
+"""Searches for failures near one simulated run, by trying branches: copies of the run that get further faults.
 
-The seed's own run shows where its handovers are. It is repeated, and copied for most of the branches. The one that has
-reached the rarest states then takes the run's place: it is copied for the other branches, and runs to the end.
+A copy shares the run's beginning, so it costs much less than a new seed. Its faults aim at a handover, such as a change
+of leader, and it stops soon after them. The run that is copied is the `Trunk`. A `Trace` records what a run or a branch
+did: its handovers, the protocol states that it reached, and which fencing checks refused a request.
 
-A branch only raises a suspicion. The verdict is that of its spec, which is then run from the start like any other.
+Each round has three steps:
+
+1. Try two thirds of its branches on the seed's own run.
+2. Make the branch with the rarest states the new trunk, and try the last third on that.
+3. Run that trunk to its end, with the checks of recovery and the final reads.
+
+A branch that fails only raises a `Suspicion`. Its spec, which is the run's input with the further faults, is then run
+from the start like any other, and that gives the verdict.
 """
 
 from collections import Counter
@@ -93,15 +101,18 @@ class Explorer:
         return self._explored.failure is not None or self._explored.gap is not None
 
     def _round(self, branches: int) -> None:
-        later, counts = branches // 3, self._explored.counts
+        later = branches // 3
+        counts = self._explored.counts
         passed = self._try_all(Trunk(self._spec), self._planner.plans(branches - later))
         if not later or self._is_over:
             return
         rarest = max(passed, key=self._rarity, default=None)
         if rarest is None or not rarest.rare:
+            # No branch has reached anything new, so the last third also starts from the seed's own run.
             self._try_all(Trunk(self._spec), self._planner.plans(later))
             return
-        trunk, before = Trunk(_with_faults(self._spec, rarest.plan.faults)), counts.tried
+        trunk = Trunk(_with_faults(self._spec, rarest.plan.faults))
+        before = counts.tried
         self._try_all(trunk, Planner(trunk.spec, rarest.trace, self._rng).plans(later))
         counts.nested += counts.tried - before
         if not self._is_over:
@@ -131,8 +142,9 @@ class Explorer:
     def _confirm(self, spec: RunSpec, suspicion: Suspicion) -> None:
         """Run a branch's spec. Later events may clear the suspicion, but only in the same history."""
         result = self._run(spec)
+        # A run that tested nothing by chance, for example because no fault was injected, is not a failure.
         is_set_aside = result.verdict == "unknown" and is_by_chance(result.gaps, OF_GENERATED_FAULTS)
-        if not result and not is_set_aside:
+        if not result and not is_set_aside:  # only a valid result is true
             self._explored.failure = result
             self._explored.counts.failed += 1
         elif digest(result.events[: suspicion.events]) != suspicion.digest:
@@ -145,6 +157,7 @@ class Explorer:
 
 
 def _worths(trace: Trace) -> dict[int, int]:
+    """Return the worth of each state of a trace, by its id. A fencing check that has refused counts as a state."""
     return dict.fromkeys(trace.states, 1) | dict.fromkeys(state_ids(trace.refusals), _REFUSAL_WORTH)
 
 

@@ -47,9 +47,9 @@ class Handover(NamedTuple):
 class Protocol(NamedTuple):
     """How to branch at a kind of handover.
 
-    group: the nodes that take part.
+    group: returns the nodes, messages and timeouts of the protocol, at which the faults aim.
     weight: how often it is chosen.
-    quorum: as in `FaultTiming`, if the kind decides that.
+    quorum: where the protocol keeps its metadata, "controllers" or "zookeepers"; None if it exists with both.
     """
 
     group: groups.GroupOf
@@ -57,7 +57,7 @@ class Protocol(NamedTuple):
     quorum: str | None = None
 
     def timing(self, of_run: FaultTiming) -> FaultTiming:
-        """Return the run's timing, turned to this protocol's side of a migration."""
+        """Return the input of the fault generators, aimed at this protocol's quorum. A migration has both quorums."""
         return replace(of_run, quorum=self.quorum or of_run.quorum)
 
 
@@ -75,6 +75,7 @@ PROTOCOLS = {
     HandoverKind.MIGRATION_TAKEOVER: Protocol(groups.migration, 90),
     HandoverKind.REBALANCE: Protocol(groups.members, 1),
 }
+#: The events that report a handover, by the name of their type: `F` in the class, and `f` in an event.
 _KINDS = {
     ev.RaftState.F: HandoverKind.QUORUM_LEADER,
     ev.ControllerClaimed.F: HandoverKind.CONTROLLER,
@@ -105,9 +106,11 @@ def handovers(events: Iterable[Event]) -> list[Handover]:
         if isinstance(event, ev.RaftState | ev.ZkState) and event.state not in ("leader", "leading"):
             continue
         if isinstance(event, ev.MigrationState) and event.state == "DUAL_WRITE":
+            # From here on the KRaft controller manages the cluster, and copies its changes to ZooKeeper.
             kind = HandoverKind.MIGRATION_TAKEOVER
         nodes = tuple(node for node in (event.node, holders.get((kind, event.key))) if node is not None)
         holders[kind, event.key] = event.node
+        # The first leader of a new partition takes over from nobody.
         is_creation = isinstance(event, ev.LeaderStart) and event.leader_epoch == 0
         if not is_creation:
             found.append(Handover(kind, event.time_us, nodes, event.key))

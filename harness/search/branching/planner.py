@@ -3,6 +3,10 @@
 A branch is a copy of a run that goes on with further faults. A handover is a moment at which a role passes on, such as
 a change of leader; fencing bugs show there. The trace lists the run's handovers, and its moments: the messages and
 observations for which a fault can wait. Each branch gets a kind of handover, one handover of that kind, and a tactic.
+
+The faults themselves come from generators such as `churn` and `outdating`. Their `Context` has the start time
+(`at_us`), the allowed kinds of fault, and the protocol to attack (`group`): its nodes, its types of message, and the
+nodes that it depends on (`upstream`). `context.timeout_us` is the protocol's timeout.
 """
 
 from collections.abc import Sequence
@@ -93,14 +97,17 @@ class Planner:
         times = phases(spec.mode, spec.duration_us, config, spec.shape)
         timing = self._timing = fault_timing_of(spec, config, times).normalized()
         self._from_us = max(timing.begin_us, trace.from_us)
-        # The heal would end later faults before they have had their effect.
+        # Branches begin in the first six sevenths of the fault phase. Later faults would be ended too soon to matter.
         self._to_us = max(self._from_us, min((timing.begin_us + 6 * timing.end_us) // 7, trace.to_us))
+        #: The handovers in that time. An empty list means that a branch must cause one of this kind itself.
         self._handovers: dict[HandoverKind, list[Handover]] = {}
         for handover in trace.handovers:
             if self._from_us <= handover.time_us <= self._to_us:
                 self._handovers.setdefault(handover.kind, []).append(handover)
             elif handover.kind in _PROVOKED:
                 self._handovers.setdefault(handover.kind, [])
+        # A change of a partition's leader can always be caused. Offer it if there is nothing else, and for the trace of
+        # a whole run, which begins before the first fault.
         if not self._handovers or trace.from_us < timing.begin_us:
             self._handovers.setdefault(HandoverKind.PARTITION_LEADER, [])
         self._messages = _by_type_and_roles(spec, trace.between(self._from_us, self._to_us))
@@ -112,12 +119,14 @@ class Planner:
 
     def _plan(self) -> Plan | None:
         """Choose the kind of handover first, so that the frequent kinds do not crowd out the others."""
-        rng, first = self._rng, len(self._spec.faults or ())
+        rng = self._rng
+        first = len(self._spec.faults or ())  # the position of the first added fault in the schedule
         for _ in range(_ATTEMPTS):
             kind = rng.weighted([(kind, PROTOCOLS[kind].weight) for kind in self._handovers])
             handover = rng.choice(self._handovers[kind]) if self._handovers[kind] else None
             context = self._context(kind, None if handover is None else handover.key)
             faults = self._faults(context, handover)
+            # Keep the kinds that --faults allows.
             if faults := only_kinds(faults, further_kinds(context.timing, self._spec.draw_from)):
                 # No other fault of the run has these names and random streams.
                 own = [replace(one, draws=place) for place, one in enumerate(renamed(faults, f"b{first}"), first)]
@@ -134,6 +143,7 @@ class Planner:
                 return churn(self._near(context, handover))
             case _Tactic.BACKLOG:
                 return backlog(self._near(context, handover))
+        # The tactic HIT.
         return provocation(self._near(context, None)) if handover is None else self._inside(context, handover)
 
     def _near(self, context: Context, handover: Handover | None) -> Context:
@@ -152,9 +162,10 @@ class Planner:
         return _by_type_and_roles(self._spec, moments)
 
     def _context(self, kind: HandoverKind, key: str | None) -> Context:
+        """Return the generators' input for this kind of handover: at the partition `key`, or else at a random one."""
         timing = PROTOCOLS[kind].timing(self._timing)
         partition = key if key is not None and key in timing.partitions else self._rng.choice(timing.partitions)
-        # If it is the first, a group of coordinators takes this very partition for its own.
+        # A coordinator's protocol takes the first partition of its internal topic, so put the chosen one in front.
         group = PROTOCOLS[kind].group(replace(timing, partitions=(partition, *timing.partitions)), partition)
         return Context(self._rng, timing, group, by_effect(further_kinds(timing, self._spec.draw_from)), self._from_us)
 
@@ -183,6 +194,7 @@ class Planner:
         group, weighted = context.group, []
         for (message, roles), moments in messages.items():
             if message in group.messages:
+                # Example: the members are brokers, and the message goes between "brokers" and "controllers".
                 is_upstream = {*roles} == {f"{group.member['role']}s", group.upstream}
                 weighted.append(((moments, roles), 12 if is_upstream else 1))
         return interruption(context, *self._rng.weighted(weighted)) if weighted else []

@@ -1,6 +1,12 @@
 """Which protocol states a campaign has seen often. Branches that reach others get more of its time.
 
-A seed knows only the results up to `last_known_seed`. So a campaign has the same result with any number of workers.
+A campaign simulates many seeds in parallel. A branch is a copy of one seed's run with further faults, and a state is a
+short text for a situation in the protocol. The campaign tells each seed which states are common, so that it can prefer
+the branches that reach others.
+
+Workers finish in any order. If a seed used all results so far, it would depend on their speed. So it uses only those up
+to `last_known_seed`, and waits for them: in a campaign from 0, seed 100 uses the seeds 0 to 25. A campaign thus has the
+same result with any number of workers.
 """
 
 import zlib
@@ -34,12 +40,13 @@ class Rarity:
         self._first = self._next_seed = first
         #: The states of the seeds from `_next_seed` on. They are known, but too recent to have an influence.
         self._recent: deque[Sequence[int]] = deque()
-        self._seeds = Counter[int]()
+        self._seeds_by_state = Counter[int]()
         self._common = frozenset[int]()
 
     def add(self, states: Sequence[int]) -> None:
         """Take the states that the next seed and its branches have reached."""
         self._recent.append(states)
+        # Count what is old enough by now, so that `_recent` stays short.
         self.common(self._next_seed + len(self._recent))
 
     def common(self, seed: int) -> frozenset[int]:
@@ -47,7 +54,7 @@ class Rarity:
         while self._recent and self._next_seed <= last_known_seed(self._first, seed):
             states = self._recent.popleft()
             self._next_seed += 1
-            self._seeds.update(states)
-            if added := [state for state in states if self._seeds[state] == COMMON_SEEDS]:
+            self._seeds_by_state.update(states)
+            if added := [state for state in states if self._seeds_by_state[state] == COMMON_SEEDS]:
                 self._common = self._common.union(added)
         return self._common

@@ -17,7 +17,7 @@ from fencepost.histories.event import OBSERVE
 from fencepost.nemesis.core.events import MESSAGES, OBSERVED, SENT
 from fencepost.nemesis.generators.continuations import Moment
 
-#: The fields of a `Moment`. Plain tuples are several times faster to build and to pickle, and few are ever used.
+#: A `Moment` as (time, trigger, node, receiver or None). Plain tuples are several times faster to build and to pickle.
 _PlainMoment = tuple[int, str, int, int | None]
 
 
@@ -27,7 +27,7 @@ class Trace:
 
     from_us, to_us: its first and last instant.
     with_epoch: the types of its messages that carry an epoch.
-    handovers, moments: those before the heal.
+    handovers, moments: those before the end of the fault phase (the heal). No fault can begin later.
     states: the ids of the protocol states that it reached.
     refusals: how often each fencing check refused something.
     """
@@ -46,7 +46,11 @@ class Trace:
 
 
 class Tracer:
-    """Watches a run from now on, without changing it."""
+    """Watches a run from now on, without changing it.
+
+    The simulator's scheduler calls `sent`, `arrived` and `ran` of its tracer, for each message and callback. Everything
+    else is read from the run's history in `finish`.
+    """
 
     def __init__(self, execution: Execution) -> None:
         self._execution, self._events = execution, execution.recorder.events
@@ -58,6 +62,7 @@ class Tracer:
         self._scheduler.tracer = self
 
     def sent(self, connection: Any, direction: int, item: tuple[int, Any]) -> None:
+        # The message is `item[1]`, and a route is (sender, receiver).
         self._sent.append((self._scheduler.now_us, type(item[1]), connection.routes[direction]))
 
     def ran(self, entry: list[Any]) -> None:
@@ -69,16 +74,20 @@ class Tracer:
     def finish(self) -> Trace:
         """Stop watching, and return what has happened."""
         self._scheduler.tracer = None
-        execution, cluster, events = self._execution, self._execution.cluster, self._events[self._first :]
+        execution = self._execution
+        cluster = execution.cluster
+        events = self._events[self._first :]
         heal_us = execution.phases.heal_us
         servers = {*cluster.brokers, *cluster.controllers, *cluster.zookeepers}
         nodes = servers.union(cluster.client_ids)
+        # The name of the trigger for each type of message that a fault can wait for, such as "sent:FetchRequest".
         points = {name: SENT + name for name in MESSAGES[execution.spec.mode]}
         moments: list[_PlainMoment] = [
             (time_us, points[message.__name__], *route)
             for time_us, message, route in self._sent
             if time_us < heal_us and message.__name__ in points and nodes.issuperset(route)
         ]
+        # An observation is a node's report of a change of its state. Routine ones are not worth a fault.
         observed = [event for event in events if event.type == OBSERVE and event.time_us < heal_us]
         moments += [
             (event.time_us, OBSERVED + event.f, event.node, None)

@@ -1,6 +1,11 @@
-"""A run that stops before each of its branches, and the copies of it in which they go on.
+"""Runs branches: copies of a simulated run that get further faults, and stop soon after them.
 
-A copy is a forked process, and only one is alive at a time. Without `fork`, the run is repeated for each branch.
+The trunk is the original run. For each branch's `Plan`, in the order of their start times, it advances to just before
+the plan's first fault and forks. The child process adds the faults, goes on for a short time, and asks the checkers. It
+returns a `Trace` of what happened, or a `Suspicion`, which the caller confirms with a full run.
+
+Only one child is alive at a time. Without `fork`, the run is repeated for each branch. `drive` advances a run, and
+returns None unless the simulation has crashed.
 """
 
 import gc
@@ -79,16 +84,23 @@ class Trunk:
         return Suspicion(len(events), digest(events))
 
     def _passes_until_settled(self, plan: Plan) -> bool:
-        execution, first = self._execution, len(self.spec.faults or ())
-        now_us, settle_us = max(fault.begin_us for fault in plan.faults), plan.settle_us
-        end_us, latest_us, fired = now_us + settle_us, now_us + _LONGEST_SETTLES * settle_us, 0
+        """Run until no added fault has been active for `plan.settle_us`. Return whether the checkers found nothing."""
+        execution = self._execution
+        first_added = len(self.spec.faults or ())  # a position in the schedule
+        settle_us = plan.settle_us
+        now_us = max(fault.begin_us for fault in plan.faults)
+        end_us = now_us + settle_us
+        latest_us = now_us + _LONGEST_SETTLES * settle_us
+        fired = 0
         while now_us < min(end_us, latest_us):
             now_us += _STEP_US
             if drive(execution, now_us) is not None:
                 return False
-            own = [index for index in execution.injector.fired if index >= first]
+            own = [index for index in execution.injector.fired if index >= first_added]
             if len(own) > fired or any(map(execution.injector.is_active, own)):
-                end_us, fired = now_us + settle_us, len(own)
+                # An added fault has just begun or still lasts, so the wait starts again.
+                end_us = now_us + settle_us
+                fired = len(own)
         self._check()
         return not self._checkers.violated() and not self._checkers.has_crashed
 

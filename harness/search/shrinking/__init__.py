@@ -1,4 +1,9 @@
-"""Shrinking: reduce a failing run to the smallest run that still breaks the same rule."""
+"""Shrinking: reduce a failing run to the smallest run that still breaks the same rule.
+
+A simulated run is determined by its spec: the seed, the cluster, the faults and the clients' operations. The `Shrinker`
+tries smaller specs, and keeps each that still fails. This module has the entry points: for a stored run, for a spec,
+and for all failures of a campaign. They run the smallest spec once more in full, and store it with its report.
+"""
 
 import contextlib
 import time
@@ -50,6 +55,7 @@ def shrink_run(
             digest=results.get("digest"),
         )
     except FencepostError as error:
+        # If the simulator's code has changed since the run was stored, name that as the likely cause.
         model = model_of(results)
         if model == SAME:
             raise
@@ -94,14 +100,13 @@ def shrink_spec(
         unstored = report_failure(whole, {**report(whole), "shrunk_from": digest})
     except StoreError as error:
         unstored = str(error)
-    before, after, elapsed_s = shrinker.before, shrinker.size, time.monotonic() - shrinker.began
     return Shrunk(
         rule=shrinker.rule,
         result=whole,
-        before=before,
-        after=after,
+        before=shrinker.before,
+        after=shrinker.size,
         runs=shrinker.runs,
-        elapsed_s=elapsed_s,
+        elapsed_s=time.monotonic() - shrinker.began,
         finished=finished,
         interrupted=interrupted,
         unstored=unstored,
@@ -113,7 +118,7 @@ def shrink_failures(
 ) -> dict[str, Shrunk]:
     """Shrink a campaign's first failure of each rule, and return the results by rule.
 
-    If the campaign found a sought rule, only that failure is shrunk.
+    If the campaign broke a rule that must catch an enabled bug (a sought rule), only that failure is shrunk.
     budget_seconds: the wall-clock limit for each. Ctrl-C moves on to the next failure, and omits the current one if its
         shrinking has not started. A failure that cannot be shrunk is omitted and noted in the campaign's `unstored`.
     """

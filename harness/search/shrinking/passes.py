@@ -60,6 +60,7 @@ def drop_after_violation(shrinker: Shrinker) -> None:
     workload = [operation for operation in spec.workload or () if operation["at_us"] <= best.end_us]
     shrinker.accepts(faults=faults, workload=workload)
     ends_us = [record.get("at_us", 0) + record.get("duration_us", 0) for record in [*faults, *workload]]
+    # A run that was not stopped at the violation failed in the final checks, and needs all that is left.
     until_us = best.end_us if best.detected_early else max(ends_us, default=0)
     whole_seconds_us = max(_SECOND_US, -(-until_us // _SECOND_US) * _SECOND_US)
     if whole_seconds_us < spec.duration_us:
@@ -81,6 +82,7 @@ def _at_fixed_time(fault: Record, time_us: int, node: int | None) -> Record:
     """Return the fault at this time and node, if it waits for another fault's beginning or end."""
     if fault.get("at_point", {}).get("point") not in (FAULT_BEGAN, FAULT_ENDED):
         return fault
+    # These targets mean the node at which the trigger fired, or its peer. Without a trigger they need an id.
     is_relative = fault.get("target", {}).get("role") in ("here", "peer")
     return {
         **{name: value for name, value in fault.items() if name != "at_point"},

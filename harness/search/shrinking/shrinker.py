@@ -2,6 +2,9 @@
 
 Removing something shifts all later random choices, so a smaller spec may fail only with another seed. The last rounds
 therefore try a few seeds. Faults and operations are fixed: the seed affects only latencies, timeouts and choices.
+
+A spec is the whole input of a simulated run; a complete one lists its faults and operations. The shrinking passes
+propose changes to it, as in `shrinker.accepts(faults=fewer)`. This module only tries them and remembers the best.
 """
 
 import json
@@ -90,7 +93,8 @@ class Size:
 def size_of(spec: RunSpec) -> Size:
     """Return the size of a complete spec."""
     shape = spec.shape
-    quorum = shape.zookeepers if spec.mode == "zk" else 0 if shape.combined else shape.controllers
+    controllers = 0 if shape.combined else shape.controllers  # combined nodes count as brokers
+    quorum = shape.zookeepers if spec.mode == "zk" else controllers
     return Size(len(spec.faults or ()), len(spec.workload or ()), quorum + shape.brokers, spec.duration_us)
 
 
@@ -227,6 +231,8 @@ def begin(
     spec: RunSpec, rule: str, budget_seconds: float, progress: Callable[[Shrinker], None], runner: CandidateRunner
 ) -> Shrinker:
     """Create a shrinker for a complete spec. Raises FencepostError if the spec does not break the rule."""
+    # `draws` is the number of a fault's random stream, by default its position. Pin it, so that removing one fault does
+    # not change the random choices of the others.
     numbered = [{**fault, "draws": fault.get("draws", place)} for place, fault in enumerate(spec.faults or ())]
     failure = attempt(Candidate(replace(spec, faults=numbered), rule))
     if failure is None:

@@ -89,6 +89,7 @@ def read_written(written: Any, where: str, clients: int | None = None) -> list[d
 
 
 def _placed(written: Any, where: str) -> Iterable[tuple[str, Any]]:
+    """Return each operation with the prefix for its error messages, such as "my.json: operation 3"."""
     if not isinstance(written, Iterable) or isinstance(written, str | bytes | Mapping):
         raise InputError(f"{where}: workload must be a list of operations, as in [{{...}}, {{...}}]")
     return ((f"{where}: operation {index}", one) for index, one in enumerate(written))
@@ -122,6 +123,7 @@ def _read(field: Field, value: Any, where: str) -> Any:
         if error.args:
             raise InputError(f"{where}: {field.name}: {error}") from None
         allowed, short = field.type.allowed, field.name.removesuffix("_us")
+        # Advise on two common mistakes: a unit in a field of microseconds, and a number in quotes.
         if short != field.name and type(value) is not int:
             allowed = f'whole microseconds; or write "{short}" with a unit, such as "1.5s"'
         elif isinstance(value, str) and value.isdecimal() and field.type.is_number:
@@ -130,7 +132,11 @@ def _read(field: Field, value: Any, where: str) -> Any:
 
 
 def workload_in_header(workload: Sequence[Mapping[str, Any]]) -> Header:
-    """Return the header fields that describe the workload."""
+    """Return the header fields that describe the workload.
+
+    The header is stored with the history. With it, the checkers notice a run that tested less than it should, such as
+    one in which no hand-written produce succeeded, or a partition lacks its final read.
+    """
     asked = [operation for operation in workload if operation.get("asked")]
     added = Counter(purpose for one in workload if one.get("quiet") == "service" for purpose in _purposes(one))
     final_reads = {f"{one['topic']}-{one['partition']}" for one in workload if one["f"] == "final-read"}
@@ -142,6 +148,7 @@ def workload_in_header(workload: Sequence[Mapping[str, Any]]) -> Header:
         final_offsets=_final_offsets(workload),
         asked_operations=sorted({purpose for one in asked for purpose in _purposes(one)}),
         service_operations=dict(added) if asked else {},
+        # True if there are produces, and each is marked as allowed to fail.
         optional_writes={one.get("asked") for one in workload if one["f"] == "produce"} == {False},
         asked_acks=sorted({one["acks"] for one in asked if one.get("acks", -1) != -1}),
     )
@@ -156,6 +163,7 @@ def _final_offsets(workload: Sequence[Mapping[str, Any]]) -> dict[str, list[str]
 
 
 def _purposes(operation: Mapping[str, Any]) -> list[str]:
+    """Return what the operation is meant to achieve. A transaction with an `output` topic is a pipeline's step."""
     if operation["f"] != "txn":
         return [purpose for purpose in (PRODUCE, POLL) if purpose == operation["f"]]
     if "output" in operation:
