@@ -1,6 +1,6 @@
 """The ZooKeeper-mode controller: election, failover, zombies, and broker and topic changes."""
 
-from zk_brokers import ZkWorld
+from zk_brokers import CapturedReply, ZkWorld
 
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
@@ -370,6 +370,31 @@ def test_alter_partition_checks_in_order():
     world.controlled_shutdown(3)
     assert world.alter_partition(2, 3).error == "INELIGIBLE_REPLICA"
     assert world.ask(3, world.alter_partition_request(2)).error == "NOT_CONTROLLER"
+
+
+def test_earlier_checks_catch_the_stale_partition_epochs_that_a_correct_leader_sends():
+    """So campaigns name `is_stale_partition_epoch` as never refusing. A leader has one proposal in flight."""
+
+    class OnOldConnection(CapturedReply):
+        opened_us = CapturedReply.opened_us - 1
+
+        def reject(self):
+            self.send("closed")
+
+    world = ZkWorld()
+    world.create_topic((2, 3, 1))
+    shrink = world.alter_partition_request(2, 3)
+    assert world.ask(1, shrink).error is None
+    # Its own change has raised the epoch: the retry finds the change made.
+    assert world.ask(1, shrink).error is None
+    # Its next change has: the first attempt can only be on a connection that it has given up.
+    assert world.alter_partition(2, 3, 1).error is None
+    world[1].deliver(shrink, late := OnOldConnection())
+    assert late.responses == ["closed"]
+    # The controller's change has: that raises the leader epoch too.
+    overtaken = world.alter_partition_request(2, 3)
+    world.controlled_shutdown(3)
+    assert world.ask(1, overtaken).error == "FENCED_LEADER_EPOCH"
 
 
 def test_an_alter_partition_whose_first_attempt_was_lost_succeeds():
