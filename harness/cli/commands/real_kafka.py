@@ -119,7 +119,7 @@ def kafka(**options: Any) -> int:
 
 def _managed(options: dict[str, Any]) -> "partial[Any]":
     from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, shape_of
-    from fencepost.harness.real.java.class_paths import is_before, release_of
+    from fencepost.harness.real.java.class_paths import release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.harness.real.kafka.managed.target import KafkaTarget
     from fencepost.harness.schedules.schedule_file import given_schedule
@@ -140,7 +140,7 @@ def _managed(options: dict[str, Any]) -> "partial[Any]":
     topics = {name: item.value for name, item in given.topics.items.items()}
     require_codec(own.get("compression.type"), "--server-properties")
     class_path = class_path_for(options, mode)
-    choice.check_brokers(not is_before(release_of(class_path), "4"))
+    choice.check_release(release_of(class_path))
     setup = stored_setup() | ({"mode": mode} if mode == "zk" else {})  # the stored schedule names no mode
     upgrade = options["upgrade_to"] and _upgrade(options["upgrade_to"], mode, class_path)
     if upgrade and schedule is None and options["duration"] is None:

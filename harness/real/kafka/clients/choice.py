@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from importlib.util import find_spec
 from typing import Any
 
+from fencepost.harness.real.java.class_paths import is_before
 from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
 from fencepost.harness.real.kafka.connection.connector import allows_tls_1_2
 from fencepost.harness.real.kafka.connection.consumer_settings import (
@@ -102,6 +103,15 @@ class ClientChoice:
         """Raise InputError if the consumers need KIP-848 and the brokers lack it."""
         if uses_consumer_protocol(self.consumer) and not has_consumer_protocol:
             raise InputError(f"--consumer-property {PROTOCOL}=consumer: needs Kafka 4.0 or later")
+
+    def check_release(self, release: str) -> None:
+        """Raise InputError if this release of Kafka, such as "2.4.1", lacks something that the clients rely on."""
+        self.check_brokers(has_consumer_protocol=not is_before(release, "4"))
+        if self.has_transactions and is_before(release, "2.5"):
+            raise InputError(
+                f"--workload transactions: Kafka {release} cannot fence a worker that has lost its partitions "
+                "(KIP-447); use 2.5 or later, or the plain workload"
+            )
 
     def check_security(self, security: Mapping[str, Any]) -> None:
         """Raise InputError if librdkafka would be less safe than the user asked for."""

@@ -73,3 +73,11 @@ def test_transactions_on_an_existing_cluster_use_only_names_with_the_prefix() ->
     assert all(name.startswith("own-") for name in names)
     assert {one["end"] for one in operations if one["f"] == "txn"} == {"commit", "abort", "crash"}
     assert any(one["f"] == "init-transactions" for one in clients[0])
+
+
+def test_only_transactions_need_a_release_that_fences_by_generation():
+    choose_clients(False, 6, {}, ()).check_release("2.4.1")
+    transactions = choose_clients(True, 6, {}, ())
+    transactions.check_release("2.5.0")
+    with pytest.raises(InputError, match=r"Kafka 2\.4\.1 cannot fence"):
+        transactions.check_release("2.4.1")
