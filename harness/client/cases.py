@@ -28,6 +28,7 @@ _APIS = {api.title: api for _, api in sorted(APIS.items())}
 
 def cases_of(watched: ApplicationResult) -> list[Case]:
     """Return the cases for what a driver has sent in its run without faults. Retriable errors come first."""
+    # The role of each instance of the driver. A pipeline consumes, and produces in transactions.
     roles = list(map(Role, ClientFacts.of(watched.run.header).roles))
     errors = {role: dict.fromkeys(_errors_of(watched, instance, role)) for instance, role in enumerate(roles)}
     # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
@@ -57,17 +58,20 @@ def error_of(run: Run) -> ErrorCase | None:
 
 
 def _errors_of(watched: ApplicationResult, instance: int, role: Role) -> Iterator[ErrorCase]:
+    """Yield the errors for each kind of request that an instance has sent, and for two that a case can provoke."""
+    # The cluster has kept the last request of each kind. Its content decides which errors are possible.
     frames = [tally.last for sender, tally in watched.course.requests.items() if sender.instance == instance]
     for frame in sorted(frames, key=lambda frame: frame.api.key):
         yield from possible_cases(frame, watched.run.spec.mode)
     if role is Role.CONSUMER:
         if any(frame.api.title == "JoinGroup" for frame in frames):
             yield from error_cases(_APIS[ON_CLOSE])
-        if ClientFacts.of(watched.run.header).can_fail_over:
+        if ClientFacts.of(watched.run.header).can_fail_over:  # the partitions can do without one broker
             yield from error_cases(_APIS[_ON_NEW_LEADER])
 
 
 def _column(error: ErrorCase) -> str:
+    """Return the error's part of a case's name. An applied error is sent although the request has taken effect."""
     return f"{error.error}:applied" if error.is_applied else error.error
 
 
@@ -85,10 +89,15 @@ def _case(role: Role, error: ErrorCase, instance: int, seed: int) -> Case:
 
 
 def _faults(error: ErrorCase) -> Sequence[dict[str, Any]]:
-    """A request that carries work fails when the library has some state. The third transaction is to be committed."""
+    """Return the fault that answers one request with this error, and any fault that must provoke the request.
+
+    A read, a write or a commit (`WORK`) fails the third time, when the library has some state. The driver aborts its
+    second transaction, and commits the third. Any other request fails the first time.
+    """
     trigger = {"point": f"{SENDING}:{error.request}", "count": 3 if error.request in WORK else 1}
     fault = error.fault() | {"times": 1, "duration_us": _PATIENCE_US, "at_point": trigger}
     if error.request != _ON_NEW_LEADER:
         return [fault]
+    # Change the leader: shut down the broker that serves the third fetch of the consumer's input topic.
     at_work = {"point": f"{APPLICATION}fetched:{FED}", "count": 3}
     return [fault, {"kind": "shutdown", "target": "here", "duration": "1s", "at_point": at_work}]

@@ -81,9 +81,13 @@ class Conductor:
         header = execution.header.updated(
             Header(application=running_facts(execution, course, self._healed_us).to_data(), client=asdict(self._facts))
         )
+        #: The checker's own reader of the history. It has what each instance printed, and in `wire` what the cluster
+        #: saw, with the faults. `limit_us` of that is the time within which a client must make progress.
         self._reports = Reports(header, SharedState(header, Policy(header)))
         draw = Stream(seed, "the broker that stays down")
-        self._victim, self._how = draw.choice(list(execution.cluster.brokers)), draw.choice(("kill", "shutdown"))
+        self._victim = draw.choice(list(execution.cluster.brokers))
+        self._how = draw.choice(("kill", "shutdown"))
+        #: The schedule indexes of the faults that have begun.
         self._begun: set[int | None] = set()
         self._lines = [0] * len(facts.roles)
         self._events, self._began_us = 0, execution.cluster.now_us
@@ -130,8 +134,10 @@ class Conductor:
         if not self._serving or self._serving[-1][1] != is_serving:
             self._serving.append((now_us, is_serving))
         execution.header.client = asdict(replace(self._facts, checked_us=now_us))
+        # After a wrong line or a crash of the driver, more waiting would show nothing.
         if any(one.nonsense or one.crash for one in reports.instances):
             return True
+        # `alive_us` has the times of an instance's signs of life, so one without any has not started yet.
         if not all(one.alive_us for one in reports.instances):
             is_late = now_us - max(self._began_us, self._faults_end_us()) > limit_us(reports.wire)
             return is_late and self._give_up("an instance of the driver had not printed startup_complete")
@@ -178,6 +184,7 @@ class Conductor:
     def _end_outage(self) -> bool:
         """Return whether the run is over. If no recovery from a fault has been seen yet, bring the broker back."""
         self._phase = _Phase.SURVIVED_STOP if self._has_stopped else _Phase.SURVIVED_FAULT
+        # One of the faults is the conductor's own stop. Any other is one from which the roles have recovered.
         is_over = self._has_stopped and len(self._reports.wire.faults) > 1
         if not is_over:
             self._heal()

@@ -5,6 +5,9 @@ from the last success on. Equal ones are shown once, with their number.
 
 This serves `fencepost client`, in which each *instance* of a driver program uses the library under test. An *exchange*
 is one request with its response and its events. A `DriverLine` is what the driver printed about a call.
+
+A violation lists the history's events that prove it (`involved`), and the last of them is the `decisive` one. Its `key`
+is the partition or the topic. The result is a list of `Step`s: the numbered lines that are printed below it.
 """
 
 from bisect import bisect_right
@@ -47,8 +50,10 @@ _CUT_SHORT_US = 1_000_000
 #: Without an error, these say nothing about a stall.
 _ROUTINE = ("ApiVersions", "Heartbeat", "ConsumerGroupHeartbeat", "GetTelemetrySubscriptions", "Fetch")
 _OF_TRANSACTIONS = ("InitProducerId", "AddPartitionsToTxn", "TxnOffsetCommit", "EndTxn")
+#: The rules that are violated if the library makes no progress after a fault.
 _STALLS = {rule.name for rule in (*RECOVERS.values(), *FAILS_OVER.values())}
-_ENDS = {rule.name for rule in (*RETRIES.values(), *SURVIVES.values())}
+#: Those that are violated if it gives up on a retriable error, or crashes.
+_GIVE_UPS = {rule.name for rule in (*RETRIES.values(), *SURVIVES.values())}
 _ROLES = {rule.name: guarantee.role for rule, guarantee in GUARANTEES.items()}
 
 
@@ -107,7 +112,7 @@ class ViolationSteps:
         own = [exchange for exchange in own if _concerns(exchange, partition) and not self._is_cut_short(exchange)]
         if rule in _STALLS:
             groups = _since_last_success(own, decisive)
-        elif rule in _ENDS:
+        elif rule in _GIVE_UPS:
             notable = [exchange for exchange in own if _is_notable(exchange) and exchange.sent_us <= decisive.time_us]
             groups = [[exchange] for exchange in notable[-_LAST:]]
         else:
@@ -141,7 +146,7 @@ class ViolationSteps:
         times_us = lines_us or [one.sent_us for one in chosen if one in own] or [decisive.time_us]
         before = [one for one in own if min(times_us) - _RECENT_US <= one.sent_us <= max(times_us)]
         chosen += [one for one in before if one.errors and one not in chosen][-_ERRORS:]
-        if key == OUTPUT:
+        if key == OUTPUT:  # the topic that the transactional pipeline writes
             chosen += [one for one in before if one.api in _OF_TRANSACTIONS and one.sent_us >= min(times_us)]
         return sorted(dict.fromkeys(chosen), key=lambda one: one.sent_us)
 
@@ -157,6 +162,7 @@ class ViolationSteps:
 
 
 def _about(event: AppRequest, partition: str | None) -> bool:
+    """Whether an event matters for this partition. One that concerns no partition, such as a join, always does."""
     if partition is None:
         return True
     if isinstance(event, AppCommit | AppFetchOffsets):
@@ -181,6 +187,7 @@ def _is_progress(exchange: Exchange) -> bool:
 
 
 def _since_last_success(own: list[Exchange], decisive: Event) -> list[list[Exchange]]:
+    """Return the last success before a stall, and the notable or unanswered requests since, equal ones grouped."""
     successes = [exchange for exchange in own if _is_progress(exchange) and exchange.sent_us <= decisive.time_us]
     last_successes = []
     if successes:

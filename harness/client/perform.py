@@ -69,7 +69,7 @@ class ClientPlan(Plan):
     roles: Sequence[Role] = tuple(Role)
 
     def jobs(self, run: Run) -> list[Job]:
-        """Return the job of each instance."""
+        """Return the job of each instance that runs. A case or a shrunk run keeps only those in `run.only`."""
         jobs = jobs_of(
             run.seed, self.library.unsupported, self.properties, is_plain=run.name == NO_FAULTS or is_case(run)
         )
@@ -83,13 +83,16 @@ class ClientPlan(Plan):
         return violation["rule"], violation.get("client_bug") or "", *Details.of(violation).symptom
 
     def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
+        """For shrinking: return the instances of the role that this rule is about, if the run has others too."""
         role = next((one.role for known, one in GUARANTEES.items() if known.name == rule), None)
         roles = [] if role is None or run.only else [job["role"] for job in self.jobs(run)]
         own = [index for index, one in enumerate(roles) if one == role]
         return {f"the {role}": own} if 0 < len(own) < len(roles) else {}
 
     def errors_in(self, result: ApplicationResult) -> list[dict[str, Any]]:
+        """For shrinking: return the errors that brokers have sent, as fields of faults that inject them directly."""
         assert isinstance(result, ClientResult)
+        # By API, the pairs (error, whether the request takes effect) that Kafka can give. A case is minimal already.
         possible = {} if ClientFacts.of(result.run.header).is_case else kafka_errors()
         return [
             {"request": api, "error": error, "applied": False, "realistic": True}
@@ -134,6 +137,7 @@ def _until_healed(fault: Any) -> Any:
 
 
 def _facts(library: Library, run: Run, roles: list[str]) -> ClientFacts:
+    """Return what the checker must know of this run. A library must retry a retriable error that comes alone."""
     facts = ClientFacts(library.name, library.version, roles, library.unsupported, has_faults=run.name != NO_FAULTS)
     if (error := error_of(run)) is None:
         return facts
@@ -148,6 +152,7 @@ def _facts(library: Library, run: Run, roles: list[str]) -> ClientFacts:
 
 
 def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener) -> Transcript:
+    """Start the drivers and their input, and poll the conductor until the run is over or out of time."""
     server, roles = cluster.server, [job["role"] for job in jobs]
     with server.locked() as execution:
         assert execution.wire_spec.contents is not None
@@ -170,7 +175,8 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
             has_ended = supervisor.wait(_LOOK_S) or server.error is not None or feeder.failure is not None
             has_ended |= server.lag.skipped_us > _HOPELESS_LAG_US
             with server.locked() as execution:
-                is_over, is_late = conductor.look() or has_ended, execution.cluster.now_us > end_us
+                is_over = conductor.look() or has_ended
+                is_late = execution.cluster.now_us > end_us
             watch.at(0, conductor.words)
     late = f"the run had not ended after {duration(plan.deployment.timeout_us)} ({conductor.words}); raise --timeout"
     cluster.course.stuck = [index for index, role in enumerate(roles) if role in conductor.stalled]
@@ -185,6 +191,7 @@ def _conduct(plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, 
 
 
 def _explained(checked: ApplicationResult, transcript: Transcript) -> ClientResult:
+    """Return the result with the requests behind each violation, and with the table of the library's guarantees."""
     result = ClientResult(*(getattr(checked, one.name) for one in fields(checked)))
     result.exchanges = transcript.exchanges
     own = [one for one in result.data["violations"] if one["checker"] == ClientLibrary.name]

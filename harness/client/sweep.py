@@ -51,7 +51,11 @@ class SweepingSubject(ApplicationSubject):
         return ApplicationSubject.run_of(self, seed) if case is None else case.run
 
     def run_seed(self, config: CampaignConfig, seed: int) -> SeedOutcome:
-        outcome, case = replace(ApplicationSubject.run_seed(self, config, seed), seed=seed), self._case_of(seed)
+        # A case runs with a seed of its own, but the campaign knows it by this one.
+        outcome = replace(ApplicationSubject.run_seed(self, config, seed), seed=seed)
+        case = self._case_of(seed)
+        # Gaps are the reasons for UNKNOWN. If the only one is that the request never came, say so. NOT_TRIGGERED marks
+        # a miss by chance, which the campaign can tolerate.
         if case is not None and outcome.gaps and all(gap.kind.reported == GapKind.FAULT_MISSED for gap in outcome.gaps):
             kind = GapKind.FAULT_MISSED if case.is_required else GapKind.NOT_TRIGGERED
             outcome.gaps = [Gap(kind, f"no {case.row.title} came that could get {case.column}")]

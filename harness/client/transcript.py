@@ -67,9 +67,11 @@ class Transcript:
                 exchange.coordinator = response.values.get("node_id")
 
     def abandon(self, session: Session) -> None:
+        """End the unanswered exchanges of a connection that was closed."""
         events = self._new_events(session)
         for exchange in self._open.pop(session, {}).values():
             exchange.ended_us, exchange.errors = self._execution.cluster.now_us, [CLOSED]
+            # A request and its completion have the same `process` in the history.
             processes = {one.process for one in exchange.events}
             exchange.events += [one for one in events if one.process in processes]
 

@@ -1,5 +1,9 @@
 """Turns a key or a value into data, and back. All functions raise PayloadError.
 
+Fencepost decodes an application's records to find the ids by which it matches inputs with outputs, and encodes the test
+input that it writes. The framing is the header of Confluent's serializers, which has the schema's id in the registry.
+For Protobuf, indexes follow it, which choose a message in the schema's file.
+
 The libraries of Avro and Protobuf are loaded only when a record needs them.
 """
 

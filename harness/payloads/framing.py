@@ -45,7 +45,9 @@ def read_indexes(data: bytes) -> tuple[tuple[int, ...], bytes]:
 
     stream = io.BytesIO(data)
     try:
-        return tuple(number() for _ in range(min(number(), _MOST_NESTED))) or (0,), stream.read()
+        length = min(number(), _MOST_NESTED)
+        indexes = tuple(number() for _ in range(length))
+        return indexes or (0,), stream.read()  # an empty path means the first message
     except (EOFError, IndexError, ValueError):
         raise PayloadError("its framing names no message of Protobuf") from None
 
@@ -55,6 +57,7 @@ def written_indexes(indexes: Sequence[int]) -> bytes:
     from fastavro import schemaless_writer
 
     stream = io.BytesIO()
-    for number in [0] if list(indexes) == [0] else [len(indexes), *indexes]:
+    numbers = [0] if list(indexes) == [0] else [len(indexes), *indexes]
+    for number in numbers:
         schemaless_writer(stream, "int", number)
     return stream.getvalue()

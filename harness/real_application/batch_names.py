@@ -1,6 +1,12 @@
-"""Finds out which attempt of a client a batch in a real log is, because the history knows batches by those names.
+"""Matches the batches in a real broker's log with the Produce requests that sent them.
 
-A broker may compress a batch again and stamp it. So batches are compared by their producers and their records.
+With `--real-kafka`, an application's requests pass through Fencepost. Each sending of a batch is an attempt, and has a
+name in the history; a retry has another. To find lost and duplicated writes, the checkers need that name for each batch
+of a log, and a real broker does not store it.
+
+So `on_sent` indexes each attempt by its content, and `batches_in` looks the fetched batches up there. A broker may
+compress a batch again and stamp it, so the content is the producer's id, epoch and sequence with the decoded records.
+`context.batches` has the bytes of each attempt. A gap is a reason why the verdict cannot be VALID.
 """
 
 from collections import defaultdict

@@ -60,7 +60,7 @@ class RealExecution(WireExecution):
         self._tick()
 
     def _tick(self) -> None:
-        """Stand-ins have no timers, and the server sleeps until the next event."""
+        """Schedule an event for each second. Stand-ins have no timers, and the server sleeps until the next event."""
         self.cluster.schedule(1_000_000, self._tick)
 
     def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: object) -> StandInCluster:
@@ -82,6 +82,7 @@ class RealExecution(WireExecution):
         def is_ready() -> bool:
             for broker in self.cluster.brokers:  # in ZooKeeper mode, only the controller creates topics
                 with suppress(OSError):
+                    # The search for a transaction coordinator makes Kafka create __transaction_state.
                     self.view.ask(broker, "find_coordinator", key="-", key_type=1)
                     self._create(broker, [one for one in self.wire_spec.topics if one.name not in self.view.topics()])
             return self.view.why_unhealthy is None and self.view.topics().keys() >= {*names}
@@ -105,6 +106,7 @@ class RealExecution(WireExecution):
 
     def _checked(self, faults: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
         schedule = super()._checked(faults)
+        # Refuse a fault of the user's that only simulated brokers support. Generated ones (`draws`) are skipped.
         if why := why_needs_model(fault for fault in schedule if "draws" not in fault):
             raise InputError(f"--real-kafka: {why}; leave one of them out")
         return schedule
@@ -127,6 +129,12 @@ class RealExecution(WireExecution):
             self._note_health(was_healthy)
 
     def _note_health(self, was_healthy: bool) -> None:
+        """Report the cluster's health after a look.
+
+        When it is whole again, trigger the faults that wait for that, such as the next step of a rolling restart. While
+        it recovers, record that in the history. If it is unhealthy without a cause or for too long, set
+        `why_unavailable`, so that the application is not blamed for a stall.
+        """
         cluster, why = self.cluster, self.view.why_unhealthy
         if why is None:
             if not was_healthy and not cluster.stopped_servers():
@@ -158,6 +166,7 @@ class RealExecution(WireExecution):
         self.take(Kind.FINISH)
         with suppress(EOFError, OSError):
             if self._await(has_recovered):
+                # Read the logs again from their start, because our copies may have records that were lost since.
                 self.view.forget_logs()
                 if self._await(has_recovered):
                     self.run_to_end()

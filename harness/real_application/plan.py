@@ -55,6 +55,7 @@ class _RealKafkaCluster(DeployedCluster):
 
     def __init__(self, deployment: Deployment, run: Run, class_path: str) -> None:
         self._class_path = class_path
+        # The base class calls `_new_server`. If anything fails, the stack ends the servers; `pop_all` keeps them.
         with ExitStack() as self._servers:
             super().__init__(deployment, run.seed, run.baseline, run.directory)
             self._servers = self._servers.pop_all()

@@ -148,7 +148,11 @@ class Relay:
                 )
 
     def _note_owner(self, place: tuple[str, tuple[str, int]], reply: Reply) -> None:
-        """A paused member loses a partition only when its session has expired."""
+        """Note the new owner of a (group, partition). If the old one is paused, report that its session has expired.
+
+        Real brokers do not announce that, but a paused member loses a partition in no other way. `probes` triggers the
+        faults that wait for it.
+        """
         former, probes = self._owners.get(place, reply.peer), self._cluster.simulation.scheduler.probes
         self._owners[place] = reply.peer
         if former != reply.peer and self._cluster.node(former).paused and probes is not None:

@@ -168,7 +168,10 @@ class Survey(ClusterView):
             return False
 
     def _empty_log(self, partition: str, leader: int) -> LeadersLog:
-        """A new leader tells its latest offset only when its high watermark has caught up (KIP-207)."""
+        """Return an empty copy that begins at the log's start. Raises OSError if the leader is not ready.
+
+        The request for the latest offset only tests that: it fails until the high watermark has caught up (KIP-207).
+        """
         topic, index = split_partition(partition)
         for timestamp in (_LATEST, _EARLIEST):
             asked = {"name": topic, "partitions": [{"partition_index": int(index), "timestamp": timestamp}]}

@@ -1,4 +1,11 @@
-"""Performs one run on real servers in a child process. The job and its outcome travel pickled, through pipes."""
+"""Performs one run on real servers in a child process. The job and its outcome travel pickled, through pipes.
+
+A campaign runs many seeds, and each run puts its servers into new Linux namespaces, which a process can enter only
+once. So `perform` starts a fresh Python for each, and `serve` is that child's main function.
+
+The `Target` is the system under test, and the `Request` has the seed, the duration and the faults. The `SeedOutcome` is
+the summary that the campaign keeps. A shrunk run is a repetition of a failure with fewer faults.
+"""
 
 import json
 import pickle
@@ -39,6 +46,7 @@ class Job(NamedTuple):
 
     def stored_name(self, result: RealRunResult) -> str | None:
         """Return the run's name in the store, or None if it is not stored."""
+        # Each checker's result counts its violations by rule.
         if any(self.shrunk_rule in one.counts for one in result.results):
             return result.spec.name + SHRUNK
         return result.spec.name if result.verdict in self.stored_verdicts else None
@@ -54,7 +62,7 @@ def perform(job: Job) -> SeedOutcome:
             # Without namespaces, the kernel would not end the servers with their parent.
             child.send_signal(signal.SIGKILL if job.has_own_servers and not namespaces.why_not() else signal.SIGTERM)
             child.communicate()
-            namespaces.sweep()
+            namespaces.sweep()  # removes what the dead run has left behind
             raise
     if child.returncode:
         gap = Gap(GapKind.WORKER_DIED, f"the process of the run ended with code {child.returncode}")

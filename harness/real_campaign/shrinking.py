@@ -68,6 +68,7 @@ class Shrinking:
         return not self._is_cut_short
 
     def _first_failing(self, schedules: Iterable[_Faults]) -> int | None:
+        """Return the position of the first schedule that still fails, or None. `minimise` proposes these subsets."""
         for position, faults in enumerate(schedules):
             if not _is_whole(faults):
                 continue

@@ -20,7 +20,7 @@ _BEYOND_FAULTS_S = 1_800
 
 @dataclass(frozen=True, slots=True)
 class RealSubject:
-    """Implements `search.results.Subject`.
+    """What the general campaign runner needs to test real servers.
 
     job: the run of any seed.
     setup: a text with all that describes the servers and their clients. It may have secrets.
@@ -35,12 +35,15 @@ class RealSubject:
         return self.job.request.duration_us / 1_000_000 + _BEYOND_FAULTS_S
 
     def identity(self) -> str:
+        """Return a hash that tells this campaign from others when one is resumed."""
         return sha256(repr((self.setup, self.job.request)).encode()).hexdigest()[:8]
 
     def untested(self, runs: int) -> str | None:
+        """Return what so few runs leave out. That is nothing, because there is no fixed list of schedules."""
         return None
 
     def advice(self, kinds: Sequence[str]) -> str:
+        """Say what to do about these kinds of fault, which were asked for and never happened."""
         return "try more --runs or a longer --duration (--verbose says why faults were skipped)"
 
     def job_of(self, seed: int) -> Job:

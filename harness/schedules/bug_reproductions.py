@@ -1,10 +1,14 @@
-"""The reproduction of each known bug: the file `bugs/<id>.json`.
+"""Loads the shipped run that reproduces a known bug of Kafka: the file `bugs/<id>.json`.
 
-Such a file is a schedule (see `schedule_file`) with these additional fields:
+The simulated cluster can switch on bugs that Kafka once had. `fencepost bugs replay ID` shows one with this run. The
+same run without the bug is the control, and should pass.
+
+The file has the run's `faults` and `workload` in hand-written form, its `duration` with a unit, and any other field of
+a `RunSpec`, the full description of a simulated run. Three more fields are for the reader:
 
 - `about`: the minimal trigger of the bug, which the schedule performs.
-- `versions`: the affected and the fixed releases, as far as known. `fix`: how it was fixed.
-- The other fields of `spec.json`, but `duration` with a unit.
+- `versions`: the affected and the fixed releases, as far as known.
+- `fix`: how it was fixed.
 """
 
 from dataclasses import dataclass, replace
@@ -36,6 +40,7 @@ class BugReproduction:
         """The same run without the bug, but with the settings that the bug needs."""
         (bug_id,) = self.run.bugs
         bug = all_bugs()[bug_id]
+        # A bug without patches to the model's code consists only of its settings, so those must go too.
         needed = dict(bug.kafka_config) if bug.patches else {}
         return replace(
             self.run,
@@ -55,6 +60,7 @@ def reproduction_from_data(data: dict[str, Any], bug_id: str, where: str) -> Bug
     """Read a reproduction. Raises InputError if its run is invalid."""
     spec = {name: value for name, value in data.items() if name not in _DESCRIPTION_FIELDS}
     spec["duration_us"] = read_duration(spec.pop("duration"))
+    # `asked` marks the faults as required: they are injected even if they destroy data.
     spec["faults"] = asked(read_schedule(data, where))
     spec["workload"] = read_workload(data["workload"], where)
     run = spec_from_data({"seed": 1, "bugs": [bug_id], **spec}, where)

@@ -112,6 +112,7 @@ def check_field_names(data: Any, where: str) -> None:
 
 
 def _check_comment(name: str, value: Any, where: str) -> None:
+    """Refuse an unknown field that is not a comment: an option, or operations (with `f`) or faults (with `kind`)."""
     if option := _OPTIONS.get(name.replace("-", "_")):
         raise InputError(f"{where}: a schedule cannot set {name}; take it out, and give {option}")
     entries = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, dict)]

@@ -2,6 +2,9 @@
 
 Both give the same run again, so that a user can take one fault out and see what it changes. The faults alone are not
 enough for that, because a seed also generates the cluster and the workload.
+
+A `RunSpec` describes a simulated run completely. Where its `workload` or its `faults` are None, they are generated from
+its seed. `excuses` is false under `--strict`, and `sources` says where each property came from.
 """
 
 from dataclasses import replace
@@ -47,17 +50,18 @@ def with_stored_run(
         "excuses": given.excuses and stored.excuses,
         "duration_us": duration_us,
     }
+    # Some faults switch on a dynamic quorum. The stored spec has that setting, so add it before comparing.
     if not same_mode or (has_cluster and _cluster(with_required_quorum(given)) != _cluster(stored)):
-        return replace(given, **changes), [
-            f"{source}: the options describe another cluster, so this is another run with the stored faults"
-        ]
+        note = f"{source}: the options describe another cluster, so this is another run with the stored faults"
+        return replace(given, **changes), [note]
+    # In the next two cases the cluster stays, but the stored operations no longer fit, and are generated again.
     if not given.consumer_properties.items() <= stored.consumer_properties.items():
-        return replace(_with_consumers(stored, given.consumer_properties), **changes, workload=None), [
-            another_run(source, "--consumer-property")
-        ]
+        spec = _with_consumers(stored, given.consumer_properties)
+        return replace(spec, **changes, workload=None), [another_run(source, "--consumer-property")]
     if duration_us != stored.duration_us or changes["workload_kind"] != stored_kind:
         option = "--duration" if duration_us != stored.duration_us else "--workload"
         return replace(stored, **changes, workload=None), [another_run(source, option)]
+    # The stored operations are used, so no kind of workload is to be generated.
     return replace(stored, **{**changes, "workload_kind": ""}), []
 
 
@@ -88,12 +92,15 @@ def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], sou
     """
     spec = with_required_quorum(with_generated_cluster(generating))
     config = config_of(spec)
+    # Generate the seed's own workload and faults. The faults serve only to see whether the given ones are among them.
     spec = complete(spec, config, phases(spec.mode, spec.duration_us, config, spec.shape))
-    is_own = any(fault in (spec.faults or ()) for fault in faults)
-    return replace(spec, faults=faults), [] if is_own else [
+    if any(fault in (spec.faults or ()) for fault in faults):
+        return replace(spec, faults=faults), []
+    note = (
         f"{source}: seed {spec.seed} with these options generates other faults, so this may be another run than the "
         "one they are from; give that run's whole spec.json to repeat it"
-    ]
+    )
+    return replace(spec, faults=faults), [note]
 
 
 def _cluster(spec: RunSpec) -> RunSpec:

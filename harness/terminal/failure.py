@@ -1,4 +1,9 @@
-"""One failure as the terminal tells it: in its smallest form, with the commands that show more."""
+"""Prints one failing run in the summary of a campaign, which is a series of runs with different seeds.
+
+It shows the violated rule, the steps that led to the violation, and the commands that replay and debug the run. If the
+run was shrunk, which means repeated with ever fewer faults, the smallest one that still fails is shown. A `Screen`
+collects the rows, and later prints those that fit.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -11,11 +16,13 @@ from fencepost.harness.text.details import Detail
 
 
 class Failure(NamedTuple):
-    """A failing run, as a campaign's result tells it.
+    """What is shown of a failing run.
 
-    details: the lines below it, if it is an application's.
-    replay: its command, or None.
-    add_rows: adds how the run was shrunk.
+    violation: as `--json` prints it.
+    details: for a user's application, the keys of the affected records, its stacks and its last output.
+    replay: the command that repeats the run, or None.
+    run_directory: where the run is stored, or None.
+    add_rows: adds the rows that say how the run was shrunk.
     faults: how many it was shrunk to, or None.
     """
 

@@ -82,6 +82,7 @@ def claim_words(claim: Claim, has_faults: bool) -> str:
     words = _held_words(claim)
     if allowed := claim.waivers[causes.ALLOWED.name]:
         words += f", {count(allowed, 'finding')} allowed"
+    # None means that this claim does not count its challenges. Then any fault is taken as one.
     challenges = claim.counts.get(Count.CHALLENGES)
     if challenges or (has_faults and challenges is None):
         return words
@@ -132,7 +133,7 @@ def _not_read(claim: Claim) -> list[str]:
 
 def notable_skips(claims: Iterable[Claim]) -> list[str]:
     """Return one line with the rules of which a notable share of the checks was skipped, or no line."""
-    notable = [one for one in by_skipped_share(claims) if one[1].skipped_share >= NOTABLE_SHARE]
+    notable = [(rule, checks) for rule, checks in by_skipped_share(claims) if checks.skipped_share >= NOTABLE_SHARE]
     return [", ".join(f"{share_words(checks)} of {rule}" for rule, checks in notable)] if notable else []
 
 

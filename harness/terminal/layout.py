@@ -1,4 +1,12 @@
-"""The order in which the rows of every result get room on the screen."""
+"""The priorities of the rows in a printed result.
+
+Without --verbose, a result must fit on one screen. So each row gets a `Rank` when it is added, and the rows with the
+lowest ranks are dropped until the rest fits. The rank does not change the order in which rows are printed.
+
+Several names come from the explanation of a violation. That is a list of steps, the events that led to it, each with
+remarks below it. A mistake is a step in which a node acted against the cluster's true state. SHRUNK rows describe the
+smallest run that still fails. A caveat limits what the verdict says, such as "not checked: ...".
+"""
 
 from enum import IntEnum, auto
 

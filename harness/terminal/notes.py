@@ -1,4 +1,9 @@
-"""What a verdict leaves open. The terminal, JUnit reports and pytest's warnings all take their notes from here."""
+"""Chooses the notes that are shown beside a verdict, such as what a valid run did not test.
+
+Each checker may write notes, and most are only for the stored results. The terminal, JUnit reports and pytest's
+warnings all take their selection from here. An expected loss is lost data that Kafka does not promise to keep, as after
+an unclean election. It is reported, but is no violation.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
@@ -22,6 +27,7 @@ def checker_notes(verdict: str, checkers: Iterable[tuple[str, Iterable[str]]]) -
 
     checkers: the name and the notes of each.
     """
+    # With any verdict: the notes on faults beyond what Kafka promises to survive, and on exits and stalls.
     shown = (BeyondPromises.name, Exits.name, Stalls.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
     return [note for name, notes in checkers if name in shown for note in notes]
 

@@ -1,4 +1,12 @@
-"""The output of `fencepost replay`: the result of the comparison, or the state of every node at one moment."""
+"""The output of `fencepost replay`: the result of the comparison, or the state of every node at one moment.
+
+A replay simulates a stored run again, and compares the two histories; a digest is a history's hash. The verdict of a
+`Replay` is about that comparison, not about Kafka. It is valid if they are identical, and invalid if they differ. It is
+unknown if they differ and the model may have changed since the run was stored. Then the stored `results` are shown
+instead, with the events of the violation (`breaking`).
+
+A `Moment` is the state of the cluster at the time that `replay --at` names.
+"""
 
 from typing import TYPE_CHECKING, Any
 
@@ -21,7 +29,7 @@ _PARTITION_FACTS = ("role", "leader_epoch", "partition_epoch", "isr", "high_wate
 
 def replay_data(result: "Replay") -> dict[str, Any]:
     """Return the JSON of a replay. If the model has changed and the replay differs, it has the stored violations."""
-    stands_alone = result.verdict == "unknown"
+    shows_stored = result.verdict == "unknown"
     return {
         "verdict": result.verdict,
         "identical": result.verdict == "valid",
@@ -31,8 +39,8 @@ def replay_data(result: "Replay") -> dict[str, Any]:
         "digest": result.digest,
         "stored_digest": result.stored_digest,
         "events": result.events,
-        "violations": result.results.get("violations", []) if stands_alone else [],
-        "excused": result.results.get("excused", []) if stands_alone else [],
+        "violations": result.results.get("violations", []) if shows_stored else [],
+        "excused": result.results.get("excused", []) if shows_stored else [],
         "difference": result.difference,
         "stored": result.stored,
         "replayed": result.replayed,

@@ -46,6 +46,7 @@ def add_explanation(screen: Screen, violation: Mapping[str, Any]) -> None:
         screen.listed(
             label, [one["change"] + more for one, more in zip(experiments, breaks, strict=True)], rank, hang=2
         )
+    # The first moment at which the failing run differs from an experiment that passes.
     if parting := violation.get("parting"):
         lines = [f"at {seconds(parting['time_us'])} from the run {parting['run']}"]
         lines += [f"only here: {line}" for line in parting["failing"][:1]]
@@ -63,12 +64,14 @@ def _add_steps(screen: Screen, steps: Sequence[Mapping[str, Any]]) -> None:
         elif is_mistake:
             rank, main_rank = Rank.STEP, Rank.MISTAKE_REMARK
         else:
-            rank, main_rank = Rank.FAULT_STEP if step["kind"] == "fault" else Rank.STEP, Rank.STEP_REMARK
+            rank = Rank.FAULT_STEP if step["kind"] == "fault" else Rank.STEP
+            main_rank = Rank.STEP_REMARK
         row = screen.listed("because", [f"{number}. {step['words']}"], rank, hang=3)
         # Earlier releases did not store which remark matters most.
         main = step.get("main_remark", next(iter(step["remarks"]), None))
         for place, remark in enumerate(step["remarks"]):
             rank = main_rank if remark == main else Rank.STEP_REMARK
+            # The first remark may say what triggered the step. Keep that for the last mistake and for the last step.
             if place == 0 and step.get("has_trigger") and step in (*mistakes[-1:], steps[-1]):
                 rank = Rank.LAST_MISTAKE_REMARK
             screen.listed("because", [f"   {remark}"], rank, "yellow" if is_mistake else "dim", hang=5, below=row)

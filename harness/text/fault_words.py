@@ -1,4 +1,9 @@
-"""Describe scheduled faults, and the data that a disk lost, in words."""
+"""Describe scheduled faults, and the data that a disk lost, in words.
+
+A fault is an object of a schedule file. It has a `kind` and a `target`, and begins at a time (`at_us`) or when a node
+reaches a failpoint (`at_point`). The target `struck` is the node that an earlier, named fault has hit. `FIELDS` lists
+the optional parameters of all kinds.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

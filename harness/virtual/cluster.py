@@ -2,6 +2,11 @@
 
 The application's Python processes get a simulated clock and network, and run in turn with the cluster, so a run
 repeats exactly. What needs a real port or real time is refused here.
+
+`DeployedCluster`, the base class, leads a test of the user's application, which `deployment` describes. This class
+replaces two of its parts: the server that connects clients to the simulation, and the supervisor that starts and
+signals the processes. The user's `--setup` has already run against another cluster, and `prepared` has the topics and
+records that it left. `course` is the record of the run from which the verdict is made.
 """
 
 import contextlib
@@ -66,7 +71,7 @@ class VirtualCluster(DeployedCluster):
         self.course.files[OUTPUT] = partial(write_lines, self.observed.lines)
 
     def __enter__(self) -> Self:
-        """The control port stays silent, because its requests would come at no exact time."""
+        """Write the setup's records. Do not start the HTTP control port, whose requests would come at no exact time."""
         self.note_failures(self._prepared.failures)
         self.course.output = self._prepared.output
         for topic, partition, records in self._prepared.records:
@@ -85,7 +90,7 @@ class VirtualCluster(DeployedCluster):
         return supervisor
 
     def result(self, watch: ProgressListener = NO_PROGRESS) -> ApplicationResult:
-        """An exception that nobody has got is only a note, because the verdict is that of real time."""
+        """Add notes on unhandled exceptions. They must not change the verdict, because they would not in real time."""
         result = super().result(watch)
         notes = result.data["application"]["notes"]
         for what in self.observed.unhandled[:_MOST_UNHANDLED]:

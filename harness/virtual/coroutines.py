@@ -71,13 +71,14 @@ class Program(NamedTuple):
 
 
 def launch_coroutine(program: Program, variables: Mapping[str, str], files: Descriptors) -> Child:
-    """A `Launch`. The process sends an `Ending` at its start, at its end, and for each failure between them."""
+    """Fork, and run the coroutine there. It sends an `Ending` at its start, at its end, and for each failure."""
     if (pid := fork()) == 0:
         _run(program, variables, files)
     return Child(pid, lambda: os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 
 
 def _run(program: Program, variables: Mapping[str, str], files: Descriptors) -> NoReturn:
+    """Be the fork: join the simulation, give the coroutine the test's patches, run it, and report its end."""
     code = 1
     try:
         _leave_the_test(variables)
@@ -87,7 +88,8 @@ def _run(program: Program, variables: Mapping[str, str], files: Descriptors) -> 
         record_changes(program.objects, has_peers=program.instances > 1)
         ending = _ending(program.application, variables["KAFKA_BOOTSTRAP_SERVERS"])
         _tell(ending)
-        code = int(bool(ending.error) and not ending.is_assertion)
+        # A failed assertion is a result for the test, not a crash of the application.
+        code = 1 if ending.error and not ending.is_assertion else 0
     except BaseException:
         traceback.print_exc()
     finally:

@@ -3,6 +3,9 @@
 A run in virtual time must repeat exactly, so a difference shows something that the simulation does not control. Three
 records are compared, and the earliest difference is shown: the printed lines, the inputs (the connections and bytes
 that the application sent to brokers), and the history.
+
+Each `_in_` function yields at most one difference, as (time, sentence). In a sentence, "first" is the stored run and
+"then" the new one.
 """
 
 import json
@@ -68,12 +71,14 @@ def _in_lines(before: Sequence[Line], now: Sequence[Line]) -> Iterator[tuple[int
         for lines in (before, now)
     )
     for one, other in _first_pair(before, now):
+        # The same time and instance, with another text.
         if one is not None and other is not None and one[:2] == other[:2]:
             yield one.time_us, f"instance {one.instance} first printed {one.text!r}, and then {other.text!r}"
 
 
 def _in_inputs(before: Sequence[Input], now: Sequence[Input]) -> Iterator[tuple[int, str]]:
     for one, other in _first_pair(before, now):
+        # The same time, kind and connection, with other bytes.
         if one is not None and other is not None and one[:3] == other[:3] and one.kind == Kind.DATA:
             first, then = _contrast(one.data, other.data)
             instance, broker = _ends(before, one.connection)

@@ -1,4 +1,9 @@
-"""Forks of Fencepost's own process."""
+"""Forks Fencepost's own process, mainly to serve a copy of a simulated cluster on real sockets.
+
+A run in virtual time has no real ports, and must repeat exactly. But the user's checking commands, such as `--verify`,
+are ordinary programs that may read from Kafka. So they get a fork of the simulation (`execution`), behind a
+`WireServer` that speaks Kafka's protocol over TCP. Nothing that they do reaches the original.
+"""
 
 import contextlib
 import os
@@ -48,7 +53,7 @@ def serving_copy(execution: WireExecution, address: Address) -> Iterator[str]:
 
 
 def _serve(execution: WireExecution, address: Address, parent: Channel) -> NoReturn:
-    """It ends with its parent."""
+    """Be the fork: send (bootstrap servers, None) or (None, error), and serve until the parent kills it or ends."""
     try:
         with WireServer(execution, *address) as server:
             parent.send(server.bootstrap_servers(), None)

@@ -1,4 +1,8 @@
-"""How late a process of the application wakes up. asyncio promises no limit, and a real process is often held up."""
+"""How late a process of the application wakes up. asyncio promises no limit, and a real process is often held up.
+
+In virtual time an application's code takes no time at all. So the simulation adds a random delay, from the run's seed,
+each time it wakes a process (a step). That varies the order of events between seeds, and slows down busy loops.
+"""
 
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -48,7 +52,8 @@ class Pace:
     def note_step(self, now_us: int) -> None:
         """Note that it runs."""
         second = now_us // 1_000_000
-        self._second, self._steps = second, self._steps + 1 if second == self._second else 0
+        self._steps = self._steps + 1 if second == self._second else 0
+        self._second = second
 
     def note_request(self, now_us: int, frame: bytes) -> None:
         """Note what it writes to a broker."""

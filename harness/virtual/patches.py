@@ -1,6 +1,10 @@
 """Keeps a test's patches of Python's own modules from the simulation, and shows them to the application.
 
 A test may patch `time.sleep` or freeze the clock. Fencepost, asyncio and the Kafka client need the real functions.
+
+So `find_patches` compares the modules with their original attributes, and `lifted` removes the patches while the
+simulation runs. The application runs in a fork. There `show_to_application` makes each patched name look at the calling
+module, and give it either the real function or the fake.
 """
 
 import asyncio
@@ -77,6 +81,7 @@ def show_to_application(patches: list[Patch]) -> None:
         elif patch.module is builtins:
             vars(builtins)[patch.name] = _Builtin(patch)
         else:
+            # A descriptor works only on a class, so the module gets a subclass of its own.
             patch.module.__class__ = type("module", (type(patch.module),), {patch.name: _Attribute(patch)})
 
 

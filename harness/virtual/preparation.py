@@ -72,6 +72,8 @@ def prepare(deployment: Deployment, output: int | None, run: Run, watch: Progres
         shares: dict[tuple[str, int], list[ClientRecord]] = {}
         for topic in topics:
             for partition, _, record in read_client_records(cluster.server, topic.name):
+                # A timestamp from the real clock would differ in each run. NOW_MS has the copy stamped when it is
+                # written.
                 is_now = began_ms <= record.timestamp_ms <= cluster.server.time_ms()
                 copy = record._replace(offset_delta=0, timestamp_ms=NOW_MS if is_now else record.timestamp_ms)
                 shares.setdefault((topic.name, partition), []).append(copy)

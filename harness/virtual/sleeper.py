@@ -12,11 +12,11 @@ _JOIN_S = 3_600
 
 
 class Sleeper:
-    """A `Background`.
+    """Work with the `is_alive` and `join` of a thread. The main loop calls `resume` whenever it `is_due`.
 
-    sleep: that of the server.
-    end_us: when it is due.
-    is_running: it has been resumed.
+    sleep: runs the simulation for so many seconds, or until a condition holds.
+    end_us: the virtual time at which its current wait ends.
+    is_running: it has been resumed, and the main thread waits.
     """
 
     def __init__(
@@ -24,7 +24,7 @@ class Sleeper:
     ) -> None:
         self.end_us, self.is_running = now_us, False
         self._sleep = sleep
-        self._until: Callable[[], bool] = bool
+        self._until: Callable[[], bool] = bool  # `bool()` is False
         self._has_ended = False
         self._error: BaseException | None = None
         self._its_turn, self._our_turn = threading.Semaphore(0), threading.Semaphore(0)

@@ -1,4 +1,9 @@
-"""Finds the source files of the user's application: the Python files in and below the folder of its script."""
+"""Finds the source files of the user's application: the Python files in and below the folder of its script.
+
+A run in virtual time repeats exactly only with the same code. So a replay and a remote worker compare a hash of these
+files. Their imports also show which slow libraries can be loaded once, before a process is forked for each run. The
+`deployment` describes the application, and a service is one of its programs.
+"""
 
 import hashlib
 import os

@@ -67,6 +67,8 @@ class VirtualTime(Time):
         self._find_sources()
         close_fork_servers(keep=_MOST_FORK_SERVERS)
         prepared = prepare(deployment, self.output, run, watch)
+        # The setup runs each time, and its values may hold the real time. If it has written the same keys as the first
+        # time, use the first records, so that all runs get the same input.
         if prepared is not None and self.prepared is not None and prepared.is_like(self.prepared):
             prepared = self.prepared
         self.prepared = self.prepared or prepared
@@ -96,6 +98,7 @@ class VirtualTime(Time):
         return where
 
     def shared_file(self) -> str | None:
+        """Return a file that the last run wrote outside its own directory, and that may so affect the next run."""
         return next((os.path.relpath(path) for path in self.observed.shared_files), None)
 
     def _launch(self, program: Invocation) -> Launch:

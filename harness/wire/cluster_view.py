@@ -1,4 +1,9 @@
-"""What the run of an application must know of its cluster: topics, leaders and logs."""
+"""What the run of an application must know of its cluster: topics, leaders and logs.
+
+The harness uses this to write test input to the right broker, to see whether consumers have caught up, and to give the
+checkers the final logs. It reads the simulated brokers' memory, and sends no request. During a fault, several brokers
+may believe that they lead a partition; the newest leader is the one with the highest epoch.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -85,7 +90,8 @@ class ClusterView:
         start_offset, batches = _ever_held(leader, end_offset)
         others = (one.replica_manager.partitions.get(partition) for one in self.cluster.running_brokers().values())
         for other in sorted(filter(None, others), key=lambda one: -one.high_watermark):
-            # The leader has started over as a follower, so it never had the first batches.
+            # As a follower, the leader may have restarted its log at a later offset. Take the batches before that
+            # from a replica that has had them, so that they do not look lost.
             if other.topic_id == leader.topic_id and 0 < start_offset <= other.high_watermark:
                 other_start_offset, earlier = _ever_held(other, start_offset)
                 start_offset, batches = min(start_offset, other_start_offset), earlier + batches

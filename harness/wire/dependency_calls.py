@@ -47,14 +47,17 @@ class DependencyCalls:
         return self._active.pop(index)
 
     def take(self, step: str, host: ApplicationHost, dependency: str, connection: int, is_untried: bool) -> None:
-        """Decide and record a step, given by the `f` of its event. A fault that it triggers can hit it.
+        """Decide and record a step, given by the name of its event. A fault that it triggers can hit it.
 
-        is_untried: a fault with `untried` may hit it too.
+        host: the simulated node of the calling instance.
+        is_untried: this answers a recurring kind of call, of which no answer was lost yet. A fault with `untried` hits
+            only those, so that a series of such faults tries each kind once.
         """
         cluster, probes = self._cluster, host.scheduler.probes
         if step in POINTS and probes is not None:
             for point in (POINTS[step], f"{POINTS[step]}:{dependency}"):
                 probes.reached(point, host.node_id, host.node_id, None)
+            # Let the faults that waited for these points begin, without advancing the time.
             cluster.run_until(cluster.now_us)
         fate = self.last_fate = self._fate(step, host, dependency, is_untried)
         value = {"instance": host.index, "connection": connection}

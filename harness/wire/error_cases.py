@@ -1,4 +1,10 @@
-"""The pairs of request and error that Kafka can produce, from the declarations of the requests."""
+"""Lists the errors that Kafka can give each kind of request, so that a sweep can inject them one at a time.
+
+Each request handler declares them in its `Api.errors`: retriable ones that come `before` or `after` the request has
+taken effect, `abortable` ones and `final` ones. Not every request can get each: NOT_ENOUGH_REPLICAS needs acks=all, for
+example. `errors.as_sent` returns None for such a pair. A fault that is `realistic` makes the same test, and spares the
+requests that could not get its error.
+"""
 
 from enum import StrEnum
 from typing import Any, NamedTuple

@@ -2,6 +2,14 @@
 
 The cluster starts, creates its topics, and is then *ready*. From then on inputs arrive: from sockets (`server`), or
 from a recording. The last input heals the cluster, which then recovers as in any other run.
+
+`Execution`, the base class, builds the simulated `cluster`, the `recorder` of its history and the `injector` of its
+faults. It calls `_load_clients`. Its `phases` say when faults may begin (`faults_us`), by when the cluster must have
+recovered (`final_us`), and when the run ends.
+
+An input is anything from outside: a new connection, its bytes, a fault, a reading of the real clock. `take` stores each
+with its virtual time before applying it, so the same list repeats the run. The `gateway` decodes the bytes and carries
+the requests to the brokers. A gap is a reason why the verdict cannot be VALID.
 """
 
 import json
@@ -234,7 +242,7 @@ class WireExecution(Execution):
         # The log keeps a copy of a batch, beside that in the recording.
         self._input_bytes += INPUT_BYTES + 2 * len(one.data)
         if not self._is_healed and self._input_bytes + _EVENT_BYTES * len(self.recorder.events) > limit:
-            self._input_bytes += limit
+            self._input_bytes += limit  # so that `is_accepting` is false from now on
             self.context.note_gap(f"the cluster stopped serving clients at its limit of {limit:,} stored bytes")
             self.gateway.close_all()
 
@@ -279,8 +287,12 @@ class WireExecution(Execution):
 
     def run_to_end(self) -> None:
         """Run to the end. A recording without a last input, such as that of a crash, ends with its inputs."""
-        has_end = any(one.kind == Kind.FINISH for one in self.inputs[-1:])
-        self.run_until(self.phases.end_us if has_end else self.inputs[-1].time_us if self.inputs else self.ready_us)
+        if not self.inputs:
+            self.run_until(self.ready_us)
+        elif self.inputs[-1].kind == Kind.FINISH:
+            self.run_until(self.phases.end_us)
+        else:
+            self.run_until(self.inputs[-1].time_us)
 
     def _end_faults_at(self, heal_us: int) -> None:
         self.spec = replace(self.spec, duration_us=heal_us)
@@ -295,6 +307,7 @@ class WireExecution(Execution):
         self.injector.heal(self.phases.final_us - now_us)
 
     def _check_recovery(self) -> None:
+        """If the cluster has recovered or its time is up, end the run and record its final state for the checkers."""
         cluster, now_us = self.cluster, self.cluster.now_us
         self._next_check_us = now_us + _RECOVERY_CHECK_US
         if now_us < self.phases.final_us:
@@ -317,6 +330,7 @@ class WireExecution(Execution):
         """Return whether a connection would be refused now: the broker's host is reachable, and nothing listens."""
         node, host_id, links = self.cluster.node(broker_id), self.hosts[instance].node_id, self.cluster.network.links
         is_reachable = node.powered and not links.is_cut(host_id, broker_id) and not links.is_cut(broker_id, host_id)
+        # A broker has a handler for `MalformedFrame` exactly while its listener is open.
         return not self.is_accepting or (is_reachable and MalformedFrame not in node.handlers)
 
     def newest_leader(self, partition: str) -> int:

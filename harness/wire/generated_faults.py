@@ -68,6 +68,7 @@ def protocol_faults(
         return [{**fault, "delay_us": rng.choice(_LIFETIMES_US)}] if "SaslHandshake" in titles else []
     if kind == StaleMetadata.name:
         return _stale_metadata(rng, fault, partitions) if partitions else []
+    # The remaining kind is `throttle`: of all requests, or only of Produce or of Fetch.
     request = rng.choice([None, *(title for title in titles if title in _WEIGHTS)])
     return [{**fault, "delay_us": rng.choice(_THROTTLES_US), **({"request": request} if request else {})}]
 
@@ -75,6 +76,7 @@ def protocol_faults(
 def _failure(
     rng: RandomSource, fault: dict[str, Any], titles: list[str], weights: Mapping[str, int], has_fetch_sessions: bool
 ) -> list[dict[str, Any]]:
+    """Choose a request and an error for a `fail` fault. `realistic` spares requests that could not get that error."""
     errors = kafka_errors()
     weighted = [(title, weights.get(title, 1)) for title in titles if title in errors]
     if not weighted:

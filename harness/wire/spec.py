@@ -1,7 +1,10 @@
-"""The spec of a cluster that serves real clients.
+"""Describes and validates a simulated cluster that serves real Kafka clients.
 
-Its settings are Kafka's defaults, except for `LIVE_PROPERTIES`. Real clients keep their own timeouts, so the campaign
-profile, which shortens all times, would refuse or expire them where Kafka does not.
+A `RunSpec` describes any simulated run: its seed, nodes, properties and faults. `WireSpec` adds what only real clients
+need, such as the first topics, SASL users and limits. It is stored with a run, so that a replay has the same cluster.
+
+Its settings are Kafka's defaults, except for `LIVE_PROPERTIES`. Runs with simulated clients shorten all timeouts. Real
+clients keep their own, and such a cluster would refuse or expire them where Kafka does not.
 """
 
 from collections.abc import Iterable, Mapping
@@ -157,9 +160,10 @@ def wire_spec(
     factor = min(brokers, int(given.get("default.replication.factor", 3)))
     replication = {"default.replication.factor": str(factor), "min.insync.replicas": str(min(2, factor))}
     defaults = {**LIVE_PROPERTIES, **({} if mode == "kraft" else _LIVE_ON_ZOOKEEPER), **replication}
-    last_first = max(1, FIRST_CONTROLLER_ID - brokers)
-    if type(first_broker_id) is not int or not 0 <= first_broker_id <= last_first:
-        raise InputError(f"--first-broker-id {first_broker_id!r:.60}: it must be from 0 to {last_first}")
+    # The brokers' ids must stay below those of the controllers.
+    highest_first_id = max(1, FIRST_CONTROLLER_ID - brokers)
+    if type(first_broker_id) is not int or not 0 <= first_broker_id <= highest_first_id:
+        raise InputError(f"--first-broker-id {first_broker_id!r:.60}: it must be from 0 to {highest_first_id}")
     ids = () if first_broker_id == 1 else tuple(range(first_broker_id, first_broker_id + brokers))
     run = RunSpec(
         seed,

@@ -1,4 +1,9 @@
-"""Brings a new cluster to the state of one that has run for a while, so that the first request of a client succeeds."""
+"""Brings a new cluster to the state of one that has run for a while, so that the first request of a client succeeds.
+
+The cluster is simulated, and this runs in virtual time before any real client connects. Kafka fetches producer ids and
+creates its two internal topics only on first use. So `host`, a client's node, sends InitProducerId to each broker, and
+looks for a group coordinator and a transaction coordinator. A broker's `image` is its copy of the metadata.
+"""
 
 from collections.abc import Callable
 from functools import partial
@@ -27,7 +32,7 @@ def start_services(cluster: SimulatedCluster, spec: WireSpec, host: Node) -> Non
     _run_until(cluster, partial(_all_serve, cluster), "the brokers did not start")
     admin = cluster.config.administrator
     requests: list[tuple[int, Any]] = [(broker_id, InitProducerIdRequest(admin)) for broker_id in cluster.brokers]
-    requests += [(cluster.brokers[0], FindCoordinatorRequest("any", admin, kind)) for kind in (False, True)]
+    requests += [(cluster.brokers[0], FindCoordinatorRequest("any", admin, is_txn)) for is_txn in (False, True)]
     for broker_id, request in requests:
         host.request(broker_id, "start", request, _MAX_START_US, _ignore)
     for topic in spec.topics:
@@ -56,8 +61,11 @@ def _run_until(cluster: SimulatedCluster, is_done: Callable[[], bool], problem: 
 
 
 def _all_serve(cluster: SimulatedCluster) -> bool:
+    """Whether each broker listens for clients, and sees all brokers as active."""
     brokers = cluster.running_brokers()
-    return all(MalformedFrame in cluster.node(broker_id).handlers for broker_id in cluster.brokers) and all(
+    # A broker gets its handler for `MalformedFrame` when it opens its listener.
+    all_listen = all(MalformedFrame in cluster.node(broker_id).handlers for broker_id in cluster.brokers)
+    return all_listen and all(
         sum(other.active for other in broker.image.brokers.values()) == len(cluster.brokers)
         for broker in brokers.values()
     )

@@ -1,4 +1,9 @@
-"""Which settings of topics, groups and brokers have an effect on the simulated cluster. The result names the others."""
+"""Finds the settings of topics, groups and brokers that the simulated cluster accepts but does not implement.
+
+A real client may set anything that Kafka knows, such as `preallocate`. To refuse that would break the application, and
+to ignore it silently would mislead. So the run's result names such settings. Those with an effect are the ones of the
+simulated log (`MODELLED_OF_TOPICS`, `LOG_PROPERTIES`) and of the Produce handler.
+"""
 
 from collections.abc import Iterable, Mapping
 

@@ -113,6 +113,7 @@ def _poll(consumer: Any, timeout_ms: int = POLL_MS) -> tuple[list[Any], dict[Any
     polled = {}
     with contextlib.suppress(KafkaError), calling("poll"):
         polled = consumer.poll(timeout_ms)
+    # Empty metadata; and no leader epoch, in the versions that have that field.
     no_metadata = ("", -1)[: len(OffsetAndMetadata._fields) - 1]
     offsets = {where: OffsetAndMetadata(some[-1].offset + 1, *no_metadata) for where, some in polled.items() if some}
     return [record for some in polled.values() for record in some], offsets
@@ -160,7 +161,8 @@ def _pipeline(job: Job) -> None:
 def _member(job: Job, consumer: Any, listener: _Listener) -> Any:
     """Without group metadata, only a new producer makes the committed offsets stable after a rebalance."""
     member = consumer.group_metadata() if _HAS_GROUP_METADATA else job.consumer["group.id"]
-    if member.generation_id < 0 if _HAS_GROUP_METADATA else listener.assignments > 1:
+    has_lost_partitions = member.generation_id < 0 if _HAS_GROUP_METADATA else listener.assignments > 1
+    if has_lost_partitions:
         raise KafkaError("the consumer has lost its partitions")
     return member
 

@@ -1,4 +1,11 @@
-"""The clocks of `time` and `datetime`."""
+"""Makes the clocks of `time` and `datetime` show the simulation's virtual time.
+
+This runs inside the process of an application under test. `scheduler` has that time, in microseconds from the start of
+the run, and its `sleep` lets the simulation advance. The wall clock begins at the fixed date `EPOCH_US`.
+
+`redirect` changes a built-in function in place, so that an earlier `from time import time` is affected too. `original`
+returns a copy that stays real, and `set_attribute` is a `setattr` that also works on built-in types.
+"""
 
 import datetime
 import gc

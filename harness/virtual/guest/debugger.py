@@ -1,4 +1,9 @@
-"""Stops in pdb at the next line of the user's own code, when the host says so."""
+"""Stops an application in pdb at a chosen moment of a run in virtual time.
+
+This runs inside the application's process. At that moment Fencepost's own process sends DEBUG through `scheduler`,
+which runs the application's threads one at a time. They are all waiting then, mostly deep inside asyncio. So `_arm` has
+each thread that resumes install a trace function, and the first to reach a line of the user's own code opens pdb.
+"""
 
 import os
 import sys
@@ -16,6 +21,7 @@ def install() -> None:
 
 def _arm(name: str) -> None:
     def trace(frame: FrameType, event: str, _: object) -> Any:
+        # `_stop` clears `on_resume`, so that no other thread stops too.
         if scheduler.on_resume is None or not frames.is_own(frame.f_code.co_filename):
             return None
         return _stop(name, frame) if event == "line" else trace
@@ -29,6 +35,7 @@ def _arm(name: str) -> None:
 
 
 def _stop(name: str, frame: FrameType) -> Any:
+    """Open pdb at this frame, as `pdb.set_trace` would. `name` is that of the application's instance."""
     import pdb
 
     class Debugger(pdb.Pdb):

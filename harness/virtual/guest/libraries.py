@@ -1,4 +1,11 @@
-"""What particular libraries need in virtual time. Each is changed when it is imported."""
+"""Patches the third-party libraries that would escape the simulation or make a run differ from its repetition.
+
+This runs inside an application's process in virtual time. `_CHANGES` has a patch for each such module, which an import
+hook applies right after the import.
+
+`rebind` replaces an object in the globals of all modules, and `set_attribute` is a `setattr` that also works on native
+types. `scheduler.refusing` returns a function that ends the run with a message about what cannot be simulated.
+"""
 
 import importlib.abc
 import importlib.machinery

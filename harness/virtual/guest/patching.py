@@ -2,6 +2,9 @@
 
 Assigning to `time.time` would miss the references that exist already: `from time import time`, a default argument, a
 default factory inside pydantic. A subclass of `datetime` or `Future` would change what `type` and `isinstance` say.
+
+An application that runs in virtual time gets its simulated clocks and randomness this way. The functions write into
+CPython's C structures with ctypes, and first compare a known field to check that the layout is as expected.
 """
 
 import ctypes

@@ -1,4 +1,8 @@
-"""Everything random in the process follows its seed: `random`, `os.urandom` with `uuid` and `secrets`, and more."""
+"""Everything random in the process follows its seed: `random`, `os.urandom` with `uuid` and `secrets`, and more.
+
+This runs inside an application's process in virtual time, so that a run repeats exactly. `redirect` changes a built-in
+function in place, `original` returns a copy that stays real, and `set_attribute` also works on built-in types.
+"""
 
 import os
 import random
@@ -32,7 +36,9 @@ def install() -> None:
         real_seed(generator, _bytes.getrandbits(128) if a is None else a, version)
 
     set_attribute(random.Random, "seed", seed_generator)
+    # `random.seed` is a method of the module's hidden generator, and was bound before the change.
     random.seed = vars(random)["_inst"].seed
+    # Without this native helper, `uuid1` uses Python's clock and randomness.
     set_attribute(uuid, "_generate_time_safe", None)
 
 

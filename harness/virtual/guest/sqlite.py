@@ -2,6 +2,9 @@
 
 A connection that finds the database locked sleeps and tries again. If it slept in real time, the instance or the task
 that holds the lock could not go on.
+
+This runs inside an application's process in virtual time. `install` overwrites three function pointers of SQLite's
+default VFS with callbacks that use the simulation's clock (`scheduler`) and `os.urandom`, which is seeded there.
 """
 
 import ctypes

@@ -33,6 +33,7 @@ from .scheduler import scheduler
 def boot() -> None:
     """Do what the environment variable asks for. On return, Python runs the user's program."""
     task = json.loads(os.environ.get(VARIABLE, "{}"))
+    # A setup command runs in real time, and only gets seeded randomness.
     if "seed" in task:
         randomness.install()
         randomness.seed(task["seed"])
@@ -45,6 +46,7 @@ def boot() -> None:
 
 def install() -> bool:
     """Replace the clocks, randomness, threads and event loop. Return whether SQLite's could be replaced too."""
+    # The event loop collects garbage at fixed turns instead, so that finalizers run at the same moments in each run.
     gc.disable()
     for part in (clocks, randomness, threads, connections, loop, libraries, debugger, unhandled):
         part.install()
@@ -59,6 +61,7 @@ def attach(channel: int, stack: int, can_simulate_sqlite: bool) -> None:
     """
     gc.freeze()
     try:
+        # Only one Python process of an instance can join. A second one finds the file locked.
         fcntl.lockf(stack, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:
         os.write(stack, SECOND_PROCESS)

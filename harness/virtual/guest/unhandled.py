@@ -1,6 +1,11 @@
 """Notices an exception of the user's code that ends a task, a callback or a thread, and that nobody gets.
 
 Python only logs it, and for a task not before that is collected, which a signal or a kill prevents.
+
+This runs inside an application's process in virtual time. It wraps the hooks through which asyncio and `threading` log
+such exceptions. Before the loop closes or the process dies, it also searches the heap for futures whose exception was
+never retrieved. `scheduler.tell` reports each to Fencepost's process, and `scheduler.handlers` has a function for each
+message from there: deliver a signal, die, or send the stacks.
 """
 
 import asyncio
@@ -62,20 +67,20 @@ def install() -> None:
 
 
 def _tell_stacks(path: str) -> None:
-    """It also shows a dead task whose exception the application is about to drop, by cancelling it."""
+    """Send the stacks of all tasks and threads, by the module at `path`. Tasks that have died are among them."""
     probe = runpy.run_path(path)
     scheduler.tell(channel.STACKS, probe["task_stacks"]() + probe["thread_stacks"]())
 
 
 def _look_at_futures(is_killed: bool = False) -> None:
-    """Only the objects of this run are listed, because the older ones are frozen."""
+    """Note each exception that was never retrieved. `gc.freeze` has hidden the objects from before this run."""
     for one in gc.get_objects():
         if issubclass(type(one), asyncio.Future) and one._log_traceback:
             _note(one._exception, is_killed)  # `exception()` would keep asyncio from logging it
 
 
 def _note(error: BaseException | None, is_killed: bool = False) -> None:
-    """Clients leave the errors of their own futures unread, and those have not passed through the user's code."""
+    """Report an exception if its traceback has a frame of the user's. Clients leave their own errors unread."""
     if error is None or isinstance(error, SystemExit | KeyboardInterrupt | asyncio.CancelledError):
         return
     stack = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]

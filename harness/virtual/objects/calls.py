@@ -2,6 +2,11 @@
 
 A test's coroutine runs in a fork, so the test's own mocks would never see its calls. After the repetition, an assertion
 such as `assert_called_once` works in the test.
+
+`Calls` wraps the methods in which `unittest.mock` counts a call, and those through which `logging` emits a record. The
+`Inventory` has the objects that existed before the fork (`known`, by id). `transfer.route_to` says whether the test's
+process can find an object: it is known, or a child of a known mock. `_count_call`, `_count_await`, `_reset` and `_log`
+run later, in the test's process.
 """
 
 import contextlib
@@ -65,6 +70,7 @@ class Calls:
         set_attribute(mock.NonCallableMock, "reset_mock", note_and_reset)
 
     def _attributes_of_new_mocks(self) -> Iterator[Action]:
+        """Yield the assignments to child mocks that were first made in the fork, as in `client.session.user = "a"`."""
         known = self._objects.known
         parents, seen = [one.value for one in known.values() if is_mock(one.value)], set(known)
         while parents:

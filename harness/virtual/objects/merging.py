@@ -4,6 +4,11 @@ Each instance of a test's coroutine ran in a fork, and has sent a report of its 
 A part is one way to read and write an object's state: `Items` for a sequence, `Entries` for keys or attributes.
 Appended items are merged by their virtual time. Changes that conflict or cannot be copied leave an `Unavailable` in
 place of the value, which fails the test when it is used.
+
+`objects.known` has a `Known` for each object, by its id. Its `library` is the third-party object that it is a piece of,
+if any. It `is_pinned` if a local variable or a fixture holds it, where it cannot be replaced. `inside` lists its
+holders that cannot be written, such as tuples. A report's `lost` objects have changed in a way that cannot be copied,
+its `unobserved` ones may have, and its `actions` are calls of mocks and log records to repeat.
 """
 
 import random

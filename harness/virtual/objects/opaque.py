@@ -21,6 +21,7 @@ def state_of(value: Any, objects: Inventory) -> object:
     """Return something that differs after a change, or None if Python cannot see one."""
     kind = type(value)
     if issubclass(kind, parts.FILES):
+        # What was written reaches the test through the file itself, so the fingerprint is constant.
         parts.flush(value)
         return "in the file"
     if issubclass(kind, parts.FUTURES):
@@ -34,6 +35,7 @@ def state_of(value: Any, objects: Inventory) -> object:
             return value.total_changes
         return "closed"
     if kind is CACHE:
+        # A function with `functools.cache`. Only its new, mutable results count.
         return [id(one) for one in cached_by(value) if id(one) not in objects.known and _can_change(one)]
     if kind in (GeneratorType, AsyncGeneratorType):
         frame = value.gi_frame if kind is GeneratorType else value.ag_frame
@@ -43,6 +45,7 @@ def state_of(value: Any, objects: Inventory) -> object:
     if hasattr(kind, "hexdigest"):
         with contextlib.suppress(TypeError):  # SHAKE needs a length
             return value.hexdigest()
+    # Otherwise use its pickle; without one, what it refers to, if it is of the standard library.
     if (state := transfer.state_of(value, objects)) is not None:
         return state
     return _held(gc.get_referents(value), objects) if kind.__module__ in sys.stdlib_module_names else None
@@ -59,6 +62,7 @@ def has_changed(value: Any, before: object, objects: Inventory) -> bool:
 
 
 def _held(values: Any, objects: Inventory) -> list[object]:
+    """Return a fingerprint of each value: its id if it is in the inventory or cannot be pickled, or else its pickle."""
     return [id(one) if id(one) in objects.known else transfer.state_of(one, objects) or id(one) for one in values]
 
 

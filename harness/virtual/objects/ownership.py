@@ -1,4 +1,9 @@
-"""Tells the user's modules and classes from those of libraries, and from those that run the test."""
+"""Tells the user's modules and classes from those of libraries, and from those that run the test.
+
+In virtual time, a test's coroutine runs in a fork, and its changes to the test's objects are copied back. These
+functions decide where to look for such objects: everywhere in the user's own modules, in installed libraries as far as
+the user's code reaches them, and not in the machinery, such as pytest and asyncio.
+"""
 
 import sys
 from functools import cache

@@ -3,6 +3,10 @@
 The inventory lists the objects that the test can reach. A part is one way to read an object's state: `Items` for a
 sequence, `Entries` for keys or attributes. The recorder reads all parts at the start, and compares them at the end. An
 opaque object has state that no part covers, so its change can only be noticed.
+
+A test's coroutine runs in that fork, in virtual time. The test's own process gets the `Report` through
+`scheduler.tell`, and applies it to its objects, so that its assertions see what the coroutine did. A value that cannot
+be pickled becomes an `Unavailable` there.
 """
 
 import itertools
@@ -81,6 +85,7 @@ def record_changes(objects: Inventory, has_peers: bool) -> None:
 
     has_peers: other instances run at the same time, so the items of lists need their times.
     """
+    # If no report replaces this empty one, the test knows that the changes were lost.
     scheduler.tell(channel.CHANGES, b"")
     recorder = _Recorder(objects)
     if has_peers:
@@ -120,7 +125,8 @@ class _Recorder:
         """Note which lists have grown since the process last waited."""
         if (sizes := list(map(operator.call, self._measures))) == self._sizes:
             return
-        for key, size in itertools.compress(zip(self._lists, sizes, strict=True), map(operator.ne, sizes, self._sizes)):
+        has_changed = map(operator.ne, sizes, self._sizes)
+        for key, size in itertools.compress(zip(self._lists, sizes, strict=True), has_changed):
             growth = self._growth.setdefault(key, [])
             while growth and growth[-1][0] >= size:
                 growth.pop()
@@ -162,13 +168,15 @@ class _Recorder:
         return report
 
     def _listed(self, key: tuple[int, int], before: list[Any], now: list[Any]) -> Change | None:
+        """Return how a sequence has changed. An appended item gets the time at which the list grew beyond its index."""
         if len(now) < len(before) or not all(map(_is_same, before, now)):
             return Replaced(now)
         growth = [*self._growth.get(key, ()), (sys.maxsize, scheduler.now_us)]
-        times = (
-            growth[bisect_right(growth, place, key=lambda one: one[0])][1] for place in itertools.count(len(before))
-        )
-        return Appended(list(zip(times, now[len(before) :], strict=False))) if len(now) > len(before) else None
+        appended = []
+        for place in range(len(before), len(now)):
+            _, since_us = growth[bisect_right(growth, place, key=operator.itemgetter(0))]
+            appended.append((since_us, now[place]))
+        return Appended(appended) if appended else None
 
 
 def _read_available(owner: Any, part: parts.Part) -> list[Any]:

@@ -151,7 +151,11 @@ class _Lenient(_Exact):
         return found is definition or id(definition) in self._objects.known
 
     def _recipe(self, value: Any) -> Any:
-        """The user's object may have unavailable attributes. That of a library comes whole, or not at all."""
+        """Return how to pickle an instance: a reduce tuple, NotImplemented for the usual way, or None if impossible.
+
+        The user's object may have unavailable attributes. That of a library comes whole or not at all, which a trial
+        round trip decides. An exception that fails the trial is rebuilt without its constructor.
+        """
         kind = type(value)
         if kind.__module__.startswith(str(__package__)):
             return NotImplemented

@@ -34,7 +34,12 @@ from fencepost.nemesis.kinds.protocol import ActiveFault, Fail, Throttle
 K = TypeVar("K")
 
 #: point -> a more general point that is reached with it
-_EITHER = {"producing": "working", "fetched": "working", "acknowledged": "processed", "sending-commit": "processed"}
+_GENERAL_POINTS = {
+    "producing": "working",
+    "fetched": "working",
+    "acknowledged": "processed",
+    "sending-commit": "processed",
+}
 #: The model's requests whose handlers here need more than a `Refusal` in place of the response.
 _RESPONSES: dict[type, Callable[[str], Any]] = {
     data.FetchRequest: data.FetchResponse,
@@ -83,7 +88,7 @@ def report_point(stream: Connection, name: str, subjects: Iterable[str]) -> None
     probes = stream.links.scheduler.probes
     points = [f"{name}:{subject}" for subject in dict.fromkeys(subjects)]
     if probes is not None and points:
-        for point in filter(None, (name, *points, _EITHER.get(name))):
+        for point in filter(None, (name, *points, _GENERAL_POINTS.get(name))):
             probes.reached(APPLICATION + point, stream.server.node_id, stream.client.node_id, (stream, TO_CLIENT))
 
 
@@ -189,6 +194,7 @@ class Call:
 
     def _with_faults(self, values: dict[str, Any]) -> dict[str, Any]:
         """Add the throttle time, and the error of a request that is answered without the model."""
+        # A request that went to the model, or whose API declares its errors, gets them through `injected_error`.
         fault = None if self._has_asked or self.frame.api.errors.before else next(self.hitting(Fail.name), None)
         if fault is not None and (failed := with_error(self.frame.api, self.version, values, fault.fault.error or "")):
             fault.meet()
@@ -332,6 +338,8 @@ class _InnerReply(Reply):
         if self._change is not None:
             call.operations.end_change(self._change, response)
         topic = getattr(self._key, "topic", None)
+        # A write that is to fail before its replication was given a timeout of 0. So this timeout, like a success,
+        # means that it has taken effect, and the injected error replaces it.
         is_cut_short = response.error == errors.REQUEST_TIMED_OUT and call.fails_unreplicated(topic)
         if (response.error is None or is_cut_short) and (error := call.injected_error(applied=True, topic=topic)):
             response = type(response)(error)

@@ -1,7 +1,11 @@
-"""The fetch sessions as their clients know them.
+"""Follows the fetch sessions (KIP-227) of real clients, to know all partitions that each Fetch request reads.
 
-An incremental fetch may list no partition at all. But faults, sweeps and the history of real brokers need to know what
-it reads, some of them before it has reached the broker.
+An incremental fetch lists only what has changed, which may be no partition at all. But a fault that waits for a fetch
+of one topic must know them before the request reaches the broker, and a real broker's sessions cannot be looked into.
+
+The gateway, which carries the clients' requests into the simulation, shows this class each request and response.
+`Wanted` maps each partition to what is asked of it, and `wanted_by` applies a request's changes to that. A `Session`,
+as in `frame.session`, is a TCP connection and not a fetch session.
 """
 
 from fencepost.harness.wire.broker.api import RequestFrame, ResponseFrame
@@ -30,7 +34,7 @@ class ClientSessions:
             if is_incremental(frame.message):
                 self._wanted[key] = frame.message.wanted
             else:
-                del self._wanted[key]
+                del self._wanted[key]  # a full fetch closes the session that it names
 
     def on_response(self, response: ResponseFrame) -> None:
         frame, values = response.request, response.values
@@ -39,6 +43,7 @@ class ClientSessions:
         if values.get("error_code") == NOT_FOUND:
             self._wanted.pop(_key_of(frame), None)
         elif values.get("session_id") and not is_incremental(frame.message):
+            # The broker has opened a new session for this full fetch.
             self._wanted[frame.session.broker_id, values["session_id"]] = frame.message.wanted
 
     def abandon(self, session: Session) -> None:

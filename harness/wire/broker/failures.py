@@ -17,7 +17,7 @@ _ALREADY_WRITTEN = ("Produce", "DUPLICATE_SEQUENCE_NUMBER")
 
 
 def is_applied(fault: Fault, api: Api) -> bool:
-    """Return whether the request takes effect before it gets the fault's error."""
+    """Return whether the request takes effect before its error. Unless the fault says, only if the error implies it."""
     if (api.title, fault.error) == _ALREADY_WRITTEN:
         return True
     is_only_after = fault.error in api.errors.after and fault.error not in api.errors.before
@@ -50,6 +50,7 @@ def with_error(api: Api, version: int, values: Values, error: str) -> Values | N
 
 
 def _failed(fields: tuple[Field, ...], values: Values, error: str) -> Values:
+    """Set `error_code` at this level and empty its lists; or, if the schema has none here, in each nested item."""
     failed: dict[str, Any] = dict(values)
     lists = [field for field in fields if field.is_array and field.fields and values.get(field.name)]
     if not any(field.name == "error_code" for field in fields):

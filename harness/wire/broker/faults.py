@@ -90,6 +90,7 @@ class ProtocolFaults:
             limits: list[tuple[int, ActiveFault | None]] = [(self._max_idle_us, None)] if self._max_idle_us >= 0 else []
             limits += [(one.fault.delay_us or 0, one) for one in self.hitting(session, CloseIdle.name)]
             stream = self._streams[session]
+            # Another incarnation means that the broker process which accepted the connection is gone.
             if not limits or stream.server_incarnation != stream.server.incarnation:
                 continue
             limit_us, fault = min(limits, key=lambda limit: limit[0])

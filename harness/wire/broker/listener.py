@@ -2,6 +2,11 @@
 
 As in Kafka, a broker handles one request of a connection at a time, so responses keep their order. A request that
 waits, such as a fetch or a produce with acks=all, holds up the later ones.
+
+A frame is a decoded request on the simulated network, and its `session` is its connection. The first entry of the
+session's queue is the request in progress. When its `Call` has responded, that removes the entry and starts the next.
+`admit` checks the connection's SASL state, and runs the API's handler. `operations` records requests in the history,
+and `faults` has the injected errors and delays.
 """
 
 from collections.abc import Callable

@@ -19,7 +19,9 @@ def admit(call: Call) -> None:
     """Pass a request to its handler if the connection's login allows it. Otherwise close the connection."""
     login, api = call.frame.session.login, call.frame.api
     if login.step == Step.DONE:
-        if login.mechanism and not (api.key == HANDSHAKE and login.expires_us is not None) and _has_expired(call):
+        # Without SASL there is no mechanism, and nothing expires. An expired login may still be renewed.
+        is_renewal = api.key == HANDSHAKE and login.expires_us is not None
+        if login.mechanism and not is_renewal and _has_expired(call):
             call.hang_up()
         else:
             api.handle(call)
@@ -63,7 +65,7 @@ def begin_session(call: Call) -> int:
     """Note that a login has succeeded. Return its lifetime in microseconds, or 0 if it has none."""
     session = call.frame.session
     login, faults = session.login, list(call.faults.hitting(session, ExpireLogin.name))
-    if login.expires_us is not None:
+    if login.expires_us is not None:  # the client has logged in again, which is what the fault tests
         for fault in faults:
             fault.meet()
     lifetimes_us = [fault.fault.delay_us or ExpireLogin.lifetime_us for fault in faults]
@@ -75,7 +77,7 @@ def begin_session(call: Call) -> int:
 
 
 def _has_expired(call: Call) -> bool:
-    """A fault also ends the sessions that are older than itself. Their clients could not know."""
+    """Whether the login's lifetime is over, or an `ExpireLogin` fault has begun since it and ends it unannounced."""
     session = call.frame.session
     login, faults = session.login, list(call.faults.hitting(session, ExpireLogin.name))
     is_late = login.expires_us is not None and call.node.now_us > login.expires_us

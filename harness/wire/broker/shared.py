@@ -1,4 +1,12 @@
-"""The state that requests share: that of the run, of a broker process, and of a connection."""
+"""The state that the simulated brokers keep for serving real Kafka clients, beside that of the model.
+
+The model is the simulated Kafka. It has no host names, UUIDs, real time, SASL or encoded batches, so the handlers of
+the wire protocol keep those here, at three levels:
+
+- `SharedContext`: one for the run, made from its `spec`. Its `vault` keeps passwords out of the recording.
+- `BrokerProcess`: one for each start of a broker. It wakes the fetches that wait for a partition to change.
+- `Session`, with its `Login`: one for each TCP connection.
+"""
 
 import hashlib
 from collections import Counter, deque

@@ -1,4 +1,9 @@
-"""Finds what a request is about, so that a fault can choose it: its topics, its groups, or its purpose."""
+"""Finds what a request is about, so that a fault can choose it: its topics, its groups, or its purpose.
+
+For example, a fault for `Produce:orders` hits only the Produce requests that have the subject `orders`. `title` is the
+API's name, and `request.get` reads a field that only some versions have. `context.name_in` gives a topic's name also if
+the request has only its id. `wanted` has all partitions of a fetch, with those that its session implies.
+"""
 
 from fencepost.harness.wire.broker.fetch_sessions import Place
 from fencepost.harness.wire.broker.shared import SharedContext

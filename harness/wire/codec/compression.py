@@ -49,7 +49,8 @@ def _snappy(data: bytes, max_bytes: int) -> bytes:
 
     result = bytearray()
     try:
-        for block in _xerial_blocks(data) if data.startswith(_XERIAL) else [data]:
+        blocks = _xerial_blocks(data) if data.startswith(_XERIAL) else [data]
+        for block in blocks:
             if len(result) + cramjam.snappy.decompress_raw_len(block) > max_bytes:
                 raise TooLargeError
             result += bytes(cramjam.snappy.decompress_raw(block))

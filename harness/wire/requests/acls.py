@@ -64,6 +64,7 @@ def _fits_pattern(wanted: Message, entry: AccessControlEntryRecord) -> bool:
 
 
 def _resource(entry: AccessControlEntryRecord) -> Values:
+    # The model has no pattern type. It marks a prefix by the ending `PREFIXED` on the resource's name.
     name = entry.resource_name.removesuffix(PREFIXED)
     pattern_type = _LITERAL if name == entry.resource_name else _PREFIXED
     return {"resource_type": _CODES[entry.resource_type], "resource_name": name, "pattern_type": pattern_type}
@@ -118,6 +119,7 @@ def _respond_create(call: Call, responses: dict[int, Any]) -> None:
 
 
 def _deletion(request: AdminRequest) -> Described:
+    """Return the key and the value with which the history records the deletion of an entry."""
     given = request.arguments
     entry = {name: given[name] for name in ("principal", "operation", "permission")}
     return f"{given['resource_type']}:{given['resource_name']}", entry

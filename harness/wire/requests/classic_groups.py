@@ -149,6 +149,7 @@ def _respond_sync(call: Call, response: SyncGroupResponse) -> None:
     if assignment is None and response.assignment:
         assignment = encoded_assignment(response.assignment)
     if response.assignment and not response.error:
+        # This triggers the faults that wait for a consumer to get partitions.
         call.points["assigned"] = [call.request.group_id]
     call.respond(
         error_code=response.error,
@@ -189,6 +190,7 @@ def handle_leave(call: Call) -> None:
 
 
 def _respond_leave(call: Call, responses: dict[int, GroupResponse], members: list[tuple[str, str | None]]) -> None:
+    # From version 3 these errors belong to single members. Any other fails the whole request.
     of_members = () if call.request.get("members") is None else (errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID)
     error = next((one.error for one in responses.values() if one.error and one.error not in of_members), None)
     results = [

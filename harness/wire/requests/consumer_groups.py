@@ -34,6 +34,7 @@ from fencepost.model.protocol.consumer_group import (
 
 
 def _joins(request: Message, _: SharedContext) -> Iterator[Described]:
+    """Describe a heartbeat for the history if it joins (epoch 0) or sends a subscription. A negative epoch leaves."""
     if request.member_epoch == 0 or (request.member_epoch > 0 and request.subscribed_topic_names):
         yield joining(request, request.subscribed_topic_names or (), None)
 
@@ -73,6 +74,7 @@ def handle_heartbeat(call: Call) -> None:
 
 def _respond_heartbeat(call: Call, response: ConsumerGroupHeartbeatResponse) -> None:
     partitions = response.assignment
+    # This triggers the faults that wait for a consumer to get partitions. `_assigned` is only for the history.
     call.points["assigned"] = [call.request.group_id] if partitions else []
     call.respond(
         error_code=response.error,

@@ -1,4 +1,9 @@
-"""DescribeQuorum (55). The model's leader keeps no offsets of observers and no times of fetches, so none are shown."""
+"""Answers a real client's DescribeQuorum (55) from the simulated KRaft quorum.
+
+`@api` registers the handler, and a `Call` is one request at a simulated broker. `call.ask` has that broker forward the
+question to the quorum's leader, and passes the answer to `_respond`. A request for anything but `__cluster_metadata-0`
+is refused. The simulated leader keeps no offsets of observers and no times of fetches, so none are shown.
+"""
 
 from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
@@ -7,6 +12,7 @@ from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse
 
 _METADATA_PARTITION = Named(METADATA_TOPIC, 0)
+#: What this response calls a topic's name, its partitions and a partition's number. `by_topic` nests results so.
 _FIELDS = ("topic_name", "partitions", "partition_index")
 
 

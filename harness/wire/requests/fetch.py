@@ -108,6 +108,7 @@ _ERRORS = Errors(
 def handle(call: Call) -> None:
     """Respond when there are `min_bytes` or an error, or after `max_wait`."""
     connection = call.frame.session
+    # A throttled fetch gets an empty response. The next one is exempt, so that the consumer still advances.
     connection.was_throttled = call.throttle(is_exempt=connection.was_throttled) > 0
     session = _session_of(call)
     if isinstance(session, str):
@@ -161,9 +162,9 @@ class _Fetch:
         left_bytes = max_bytes = min(call.request.max_bytes, int(call.context.properties["fetch.max.bytes"]))
         for partition, wanted in self._wanted.items():
             limit_bytes = min(left_bytes, wanted.partition_max_bytes)
-            response = responses[partition] = lookup_error(call, partition, "READ") or self._read_partition(
-                partition, wanted, limit_bytes, left_bytes == max_bytes
-            )
+            refusal = lookup_error(call, partition, "READ")
+            response = refusal or self._read_partition(partition, wanted, limit_bytes, is_first=left_bytes == max_bytes)
+            responses[partition] = response
             if isinstance(response, FetchResponse) and response.batches:
                 whole_bytes = sum(batch.size_bytes for batch in response.batches)
                 self._tails[partition] = self._tail(partition, response.batches[-1], limit_bytes - whole_bytes)
@@ -186,6 +187,7 @@ class _Fetch:
         """Read up to `max_bytes`. Only the first batch of the whole response may be larger (KIP-74)."""
         call = self._call
         request = call.request
+        # A real client cannot act as a follower.
         if request.get("replica_id", getattr(request.get("replica_state"), "replica_id", -1)) >= 0:
             return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER)
         topic_id = call.context.topic_id_of(partition.uuid) or None
@@ -299,7 +301,11 @@ def _is_zstd(batch: RecordBatch) -> bool:
 
 
 def encoded_batch(call: Call, batch: RecordBatch) -> bytes:
-    """Return a batch of the model's log as Kafka would send it."""
+    """Return a batch of the simulated log as Kafka would send it.
+
+    A real client's batch has its bytes as `payload`, and is encoded again only if compaction has removed records
+    (`is_thinned`). Transaction markers and the coordinators' records have no bytes, and are encoded here.
+    """
     if batch.payload is not None:
         data = batch.payload.data
         if batch.is_thinned:

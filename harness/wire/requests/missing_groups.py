@@ -2,6 +2,9 @@
 
 A client sends only what ApiVersions offers, so its need would go unnoticed. These requests are therefore offered for
 every release, and answered like by a broker on which the feature is off. A run that has one is never VALID.
+
+The model is the simulated Kafka. `@api` registers a handler for a request's key, and a `Call` is one such request. A
+gap is a sentence that says why the verdict is UNKNOWN.
 """
 
 from collections.abc import Collection

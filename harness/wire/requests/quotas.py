@@ -2,6 +2,11 @@
 
 Quotas are stored, and not enforced: the fault `throttle` does that. The model has one name for an entity. It is
 URL-encoded, and empty for the default. A user with a client id is the user `USER+CLIENT`.
+
+The model is the simulated cluster, and a `Call` is one request of a real client at one of its brokers. `call.ask_all`
+passes requests to the model, and then calls a `_respond` function with the responses under the same keys. A `Refusal`
+is an error that stands for its own response; `Refusal(None)` is a success. The handlers check the client's ACLs with
+`call.may`, and then ask as the administrator. A `Change` says how the history records an alteration.
 """
 
 from collections import Counter
@@ -24,6 +29,7 @@ _Entity = dict[str, str | None]
 
 
 def _resource(entity: _Entity) -> tuple[str, str]:
+    """Return the model's (type, name) of an entity. `_entity` is the inverse."""
     names = [quote(entity[kind] or "", safe="") for kind in (_USER, _CLIENT) if kind in entity]
     return "user" if _USER in entity else "client", "+".join(names)
 

@@ -2,6 +2,9 @@
 
 The vault holds the passwords, outside the simulation, so that no recording has one. A call is one request at a
 simulated broker, and `login` the state of its connection's login.
+
+`login.wanted` is the mechanism of the last handshake. `login.mechanism` is set by the first success, so with it a login
+is a re-authentication (KIP-368). `refuse` notes a reason for the user, sends any response, and disconnects.
 """
 
 from fencepost.harness.wire.broker.api import api

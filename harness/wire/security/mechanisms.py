@@ -103,13 +103,14 @@ class ScramLogin:
         found, digest = _CLIENT_FINAL.fullmatch(token), SCRAM[self._mechanism]
         if found is None or not found[2].endswith(self._nonce):
             return Outcome(self._user, True), b""
-        transcript = self._transcript + found[1]
+        without_proof, nonce, client_proof = found.groups()
+        transcript = self._transcript + without_proof  # the RFC's AuthMessage
         client_key, server_key = (
             hmac.digest(credential.salted_password, name, digest) for name in (b"Client Key", b"Server Key")
         )
         signature = hmac.digest(hashlib.new(digest, client_key).digest(), transcript, digest)
         proof = bytes(left ^ right for left, right in zip(client_key, signature, strict=True))
-        if not hmac.compare_digest(base64.b64encode(proof), found[3]):
+        if not hmac.compare_digest(base64.b64encode(proof), client_proof):
             return Outcome(self._user, True), b""
         answer = b"v=" + base64.b64encode(hmac.digest(server_key, transcript, digest))
-        return Outcome(self._user, is_complete=True, repeats_nonce=found[2] != self._nonce), answer
+        return Outcome(self._user, is_complete=True, repeats_nonce=nonce != self._nonce), answer
