@@ -1,4 +1,8 @@
-"""The registry of anomaly models, by the names that `fencepost check --model` takes."""
+"""The registry of anomaly models, by the names that `fencepost check --model` takes.
+
+An anomaly model searches the history of one workload, such as Jepsen's `bank`, for known kinds of wrong result. The
+registry is a mapping that imports a model only when it is looked up.
+"""
 
 from fencepost.checkers.anomalies.report import AnomalyModel
 from fencepost.histories.on_demand import OnDemand, imported

@@ -45,7 +45,7 @@ class Conclusion:
         told: the gaps to tell, if not those of all claims.
         """
         verdict = verdict_of(claims)
-        gaps = list(told) or _telling([gap for claim in claims for gap in claim.gaps], verdict)
+        gaps = list(told) or _root_causes([gap for claim in claims for gap in claim.gaps], verdict)
         if verdict == UNKNOWN and not gaps:
             gaps = [Gap(GapKind.NOT_CHECKED, NOTHING_CHECKED)]
         evidence = _evidence(claims)
@@ -62,14 +62,16 @@ class Conclusion:
         }
 
 
-def _telling(gaps: Sequence[Gap], verdict: str) -> list[Gap]:
+def _root_causes(gaps: Sequence[Gap], verdict: str) -> list[Gap]:
     """Return the gaps without those that only follow from another gap or from a violation. Crashes come first."""
     ordered = sorted(dict.fromkeys(gaps), key=lambda gap: gap.kind.reported not in _OF_FENCEPOST)
+    # A client that needs a feature which the simulation lacks fails in many ways, and that explains them all.
     if missing := [gap for gap in ordered if gap.kind == GapKind.MISSING_FEATURE]:
         return [*(gap for gap in ordered if gap.kind.reported in _OF_FENCEPOST), *missing]
     causes = [gap for gap in ordered if gap.kind not in _CONSEQUENCES]
     if verdict == INVALID or any(gap.kind not in _OF_WHOLE_RUNS for gap in causes):
         return causes
+    # No cause explains why a claim was left unsettled, so that is shown too.
     unsettled = [gap for gap in ordered if gap.kind == GapKind.UNSETTLED]
     return [*causes, *unsettled] if causes else ordered
 

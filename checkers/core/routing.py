@@ -1,4 +1,13 @@
-"""How events reach the methods that check them."""
+"""How events reach the methods that check them.
+
+A checker derives from `Consumer` (a consumer of history events, not of Kafka), and marks its methods:
+
+    @handles(OK)
+    def _on_produce(self, event: Produce) -> None: ...  # gets each produce that succeeded
+
+As in Jepsen, an event's `f` is its name, and its `type` is the phase of an operation, such as `invoke` or `ok`. An
+`Observation` is what a node records about itself, and `Injected` is a fault.
+"""
 
 import inspect
 from collections.abc import Callable
@@ -37,14 +46,17 @@ class Consumer:
     consumes: frozenset[str] | None = None
     #: Whether it also gets every event of the nemesis, whatever the name. Set if a method handles `Injected`.
     consumes_faults: ClassVar[bool] = False
+    #: name of a marked method -> (its classes of events, its types of operations)
     _handled: ClassVar[dict[str, tuple[tuple[type[Event], ...], tuple[str, ...]]]] = {}
 
     def __init_subclass__(cls) -> None:
+        """Collect the marked methods, and add the names of their events to `consumes`."""
         super().__init_subclass__()
         own = {name: method.handled for name, method in vars(cls).items() if hasattr(method, "handled")}
         cls._handled = {**cls._handled, **own}
         named = tuple(one for classes, _ in cls._handled.values() for one in classes if one is not Event)
         if named:
+            # (name, class) of each event. `MARKS` are the events of the nemesis that are not faults, such as `heal`.
             declared = (*CLASSES.items(), *((f, FAULT_CLASSES[f]) for f in MARKS))
             cls.consumes = (cls.consumes or frozenset()).union(f for f, one in declared if issubclass(one, named))
             cls.consumes_faults |= Injected in named

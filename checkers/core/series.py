@@ -5,6 +5,9 @@ chance explains each of its gaps, and only up to a share of all runs. Its compar
 
 Example: no generated fault is injected in 2 of 24 runs. They are set aside, and the other 22 make the campaign VALID.
 If a checker had crashed in one of the two, the campaign would be UNKNOWN.
+
+A *claim* is one thing that a run is to show, such as that no record is lost. A *gap* is a reason why a run could not
+show it, and so is UNKNOWN. The series adds up the counts of equal claims, and takes its verdict from the totals.
 """
 
 import math
@@ -110,6 +113,7 @@ class Series:
         return self.set_aside.total() > self._most_set_aside()
 
     def _most_set_aside(self) -> float:
+        """Return the share of the runs plus the binomial margin, but never all runs."""
         deviation = math.sqrt(self.runs * self.share * (1 - self.share)) if self.has_margin else 0
         return min(self.share * self.runs + MARGIN * deviation, max(0, self.runs - 1))
 
@@ -127,6 +131,7 @@ class Series:
         told = sorted(dict.fromkeys([*self.gaps, *own_gaps]), key=lambda gap: gap.kind in self.by_chance)
         for gap in self.gaps:
             whole.leave_open(gap)
+        # A run can be added without its claims. Its verdict must still count.
         if self.verdicts[INVALID] and not any(claim.violations for claim in claims.values()):
             whole.refuted = self.verdicts[INVALID]
         conclusion = Conclusion.of(claims.in_order(), told=told)

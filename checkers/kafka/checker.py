@@ -3,6 +3,10 @@
 A checker gets the events of a history in order, and knows nothing else but the header and the shared state. It reports
 findings; the policy decides which of them are violations. It counts each comparison that it makes or skips, and so
 settles its part of a claim.
+
+A *claim* is one thing that a run is to show, such as that no acknowledged record is lost. A *gap* leaves it open, which
+makes the verdict UNKNOWN. The *policy* tolerates a finding whose `Cause` is a documented limit of Kafka; such an
+expected loss is stored as an `Excuse`. The *shared state* has the logs, metadata and faults that the events have shown.
 """
 
 from collections.abc import Hashable, Iterable, Mapping
@@ -148,8 +152,8 @@ class BaseChecker(Consumer):
 
         others: the indexes of earlier events that show it.
         node, key: what it is about; by default the event's.
-        records, details: as in `Violation`.
-        is_on_one_branch: as in `Finding`.
+        records, details: the application's records and the other things that the message names, as data.
+        is_on_one_branch: metadata that a quorum has forgotten cannot explain the finding.
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
         make the finding an expected loss.

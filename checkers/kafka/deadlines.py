@@ -139,6 +139,7 @@ class DeadlineChecker(BaseChecker):
         self._last = event
         if event.time_us > self._next_us:
             self._check_clocks(event)
+        # This event may end what has postponed a deadline, so the clocks must be looked at again.
         if event.f not in self.frequent:
             self._next_us = self._earliest_us
             if isinstance(event, NodeStopped):
@@ -191,10 +192,12 @@ class DeadlineChecker(BaseChecker):
 
     def _due_us(self, deadline: Deadline, clock: Clock, now_us: int) -> int:
         """Return the deadline of a clock that has used up its time. Skip the clock if a fault has postponed it."""
-        ready_since, start_us = self.state.faults.ready_since, clock.start.time_us
+        ready_since = self.state.faults.ready_since
+        start_us = clock.start.time_us
         if (reason := self.exemption(clock)) is not None:
             self.skip_clock(deadline, clock, reason)
             return FOREVER_US
+        # A `Needs` lists nodes, and `ready_since` is the time from which no fault affects them. The best one counts.
         starts_us = [max(start_us, ready_since(needs)) + needs.extra_us for needs in deadline.needs(clock)]
         due_us = min(starts_us, default=FOREVER_US) + deadline.within_us
         if starts_us and now_us <= due_us:

@@ -1,4 +1,8 @@
-"""The base class of the checkers that compare a coordinator with the requests that it got and its responses."""
+"""The base class of the checkers that compare a coordinator with the requests that it got and its responses.
+
+A subclass lists in `needs` the kinds of event that it reads. The header's `observations` are those that the run
+records.
+"""
 
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker

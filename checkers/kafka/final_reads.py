@@ -2,6 +2,10 @@
 
 The header says beforehand what the clients will read at the end. If such a read is missing or has failed, the history
 must show why. Example: broker 3 stays down, and it was the only replica of orders-0 in the ISR.
+
+A *final read* reads a partition, or a group's offsets, at the end of the run. The checkers that account for each
+acknowledged write ask here. A `Reason` lets them leave the write out; without one, the run cannot be VALID. A header
+without `claims` is from an earlier release, and demands no final read.
 """
 
 from fencepost.checkers.core.observations import NEVER
@@ -31,6 +35,11 @@ def why_offset_unread(header: Header, state: SharedState, group: str, partition:
 
 
 def _why_unavailable(header: Header, state: SharedState, partition: str) -> Reason | None:
+    """Return why the nodes that survive the faults cannot serve a partition, or None if they can."""
     survivors = Survivors(header, state)
     cause = survivors.seen_unavailable(partition) if header.is_real_kafka else survivors.unavailable(partition)
-    return cause.reason or state.policy.decide(Finding(NO_CAUSE, INTACT_RECORDS, (NEVER,), partition)).reason
+    if cause.reason is not None:
+        return cause.reason
+    # Ask whether a catastrophic fault would explain missing records of this partition after the last event.
+    at_the_end = Finding(NO_CAUSE, assumes=INTACT_RECORDS, events=(NEVER,), key=partition)
+    return state.policy.decide(at_the_end).reason

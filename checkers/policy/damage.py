@@ -6,6 +6,10 @@ finding is a violation, asks these two classes whether such a fault explains it.
 
 A *forced* fault is one that the user wrote, and that was injected although it was not safe. A *catastrophic* fault is
 meant to break an assumption.
+
+Both classes remember the fault (`Injected`) that last hit a node, and attribute the node's later `DiskLost` events to
+it. Such an event names a file (`key`). Unless it is `wiped` or `damaged`, it took only unsynced data. A fault with an
+`error` was skipped. The header's `asked` and `beyond` list the run's kinds of forced and catastrophic fault.
 """
 
 from collections.abc import Sequence
@@ -114,7 +118,8 @@ class Catastrophes:
         for node in event.nodes:
             self._just_hit.pop(node, None)
             if event.beyond:
-                self._hit[node], self._just_hit[node] = f"{event.f} of node {node}", None
+                self._hit[node] = f"{event.f} of node {node}"
+                self._just_hit[node] = None
                 if has_trait(event.f, Trait.MOVES_CLOCK):
                     self.destroyed.setdefault(Assumption.TIME, Destruction(event, self._hit[node]))
 
@@ -124,6 +129,7 @@ class Catastrophes:
             if was_synced:
                 self.destroyed.setdefault(Assumption.METADATA, destruction)
         elif file not in _EPOCH_FILES and (was_synced or event.node in self._just_hit):
+            # A partition's log. Its unsynced records count only if the catastrophic fault itself took them.
             self.destroyed.setdefault(Assumption.RECORDS, destruction)
             self._partitions.add(file)
             self._may_spread |= file.startswith(OFFSETS_TOPIC)

@@ -5,6 +5,11 @@ through broker 3. Broker 1 still has the first attempt, and can delete the next 
 
 Each attempt deletes at most one topic, or causes one election. A broker that forwards a request again makes one more
 attempt.
+
+Checkers ask here whether a removed topic or an unclean election was requested, because the loss of records is then
+expected. A request's outcome is OK, FAIL (no effect) or INFO (indeterminate: it may take effect at any later time).
+Moments such as `created`, `removal.event` and `election.event` are indexes of events. The `view` is the committed
+metadata, with the creation and the removal of each topic id.
 """
 
 from dataclasses import dataclass, field, replace
@@ -123,6 +128,7 @@ class AdminRequests(Consumer):
         The response may have the id of a later topic with the same name: the client retried after a lost response, and
         so deleted both topics.
         """
+        # Try the definite requests first, so that the limited attempts of the others are left for later removals.
         for request in sorted(self._deletions.get(topic, ()), key=lambda one: (one.is_leftover, one.outcome == INFO)):
             if request.outcome == FAIL or request.invoked > removal.event or self._is_used_up(request, topic_id):
                 continue

@@ -16,6 +16,10 @@ In a migration, the KRaft quorum takes over the ISRs unchanged. A bounce that wa
 
 A controller that has read both the old and the new broker epoch, and ignores the change, has a bug (KIP-380). The
 resulting loss is a violation.
+
+The outcome is written into each `DiskFault`, where the code that explains a lost record reads it: `unseen` has the
+reason in words, `isr_at_registration` the ISR after the handling, and `exempt_in_committed_isr` lets the replica lack
+records while it is in the ISR. A replica's `outstanding` faults are those after which its log has not grown back.
 """
 
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionChange
@@ -37,7 +41,7 @@ class BouncedBrokers:
         self._lists: dict[int, dict[int, int]] = {}
         #: broker -> its latest broker epoch; disk fault -> the broker epoch at the time of the fault
         self._epochs: dict[int, int] = {}
-        self._at_fault: dict[DiskFault, int] = {}
+        self._epoch_at_fault: dict[DiskFault, int] = {}
         #: handled faults of brokers that are still in an ISR with other members
         self._watched: dict[DiskFault, PartitionLedger] = {}
         #: (partition, leader epoch, partition epoch before the change) -> the proposals
@@ -47,7 +51,7 @@ class BouncedBrokers:
         self._epochs[broker] = broker_epoch
 
     def note_fault(self, fault: DiskFault) -> None:
-        self._at_fault[fault] = self._epochs.get(fault.node, -1)
+        self._epoch_at_fault[fault] = self._epochs.get(fault.node, -1)
 
     def note_proposal(self, partition: PartitionLedger, event: ev.IsrProposed) -> None:
         key = (partition.name, event.leader_epoch, event.partition_epoch)
@@ -55,11 +59,13 @@ class BouncedBrokers:
 
     def take_list(self, event: ev.BrokerList) -> None:
         """Update the open disk faults after a controller has read the list of brokers."""
-        before, now = self._lists.get(event.controller_epoch), dict(event.brokers)
+        before = self._lists.get(event.controller_epoch)
+        now = dict(event.brokers)
         self._lists[event.controller_epoch] = now
-        for fault in list(self._at_fault):
+        for fault in list(self._epoch_at_fault):
             seen = now.get(fault.node)
-            if seen == self._at_fault[fault]:
+            # The list still has the registration from before the fault.
+            if seen == self._epoch_at_fault[fault]:
                 continue
             if seen is None or fault.node in event.bounced or (before is not None and fault.node not in before):
                 self._handle(fault)
@@ -72,12 +78,12 @@ class BouncedBrokers:
 
     def hand_over(self) -> None:
         """Stop tracking, because the KRaft quorum takes over. It handles the brokers that register later."""
-        for fault, epoch in list(self._at_fault.items()):
+        for fault, epoch in list(self._epoch_at_fault.items()):
             if self._epochs.get(fault.node, epoch) != epoch:
                 fault.unseen = "the KRaft quorum took over before a ZooKeeper-mode controller had handled the restart"
             elif fault in self._watched:  # It is still away, so its ISR counts when it registers with the quorum.
                 fault.isr_at_registration = None
-        self._at_fault.clear()
+        self._epoch_at_fault.clear()
         self._watched.clear()
 
     def _handle(self, fault: DiskFault) -> None:
@@ -96,7 +102,7 @@ class BouncedBrokers:
     def _settle(self, fault: DiskFault) -> None:
         """Stop tracking a fault whose outcome is known."""
         self._watched.pop(fault, None)
-        self._at_fault.pop(fault, None)
+        self._epoch_at_fault.pop(fault, None)
 
     def take_change(self, change: PartitionChange, partition: PartitionLedger) -> None:
         """Update the disk faults of a partition after a change of its metadata."""
@@ -105,6 +111,7 @@ class BouncedBrokers:
         before, after = change.before, change.after
         if before is None or after is None:
             return
+        # Find the replicas that this change adds to the ISR although they have not refetched what they lost.
         key = (change.partition, before.leader_epoch, before.partition_epoch)
         for node in after.isr:
             if node in before.isr:

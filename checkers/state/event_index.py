@@ -16,6 +16,8 @@ from fencepost.histories.event import Event
 
 #: Stands for the index of an event after all that were taken so far.
 NOW = 1 << 62
+#: An event is a tuple that begins with its index in the history.
+_index_of = itemgetter(0)
 
 E = TypeVar("E", bound=Event)
 T = TypeVar("T")
@@ -34,7 +36,7 @@ class Selection:
         lengths = list(map(len, self._sources))
         if lengths != self._lengths:
             new = [event for source, seen in zip(self._sources, self._lengths, strict=True) for event in source[seen:]]
-            self._events += sorted(filter(self._accepts, new), key=itemgetter(0))
+            self._events += sorted(filter(self._accepts, new), key=_index_of)
             self._lengths = lengths
         return self._events
 
@@ -49,7 +51,7 @@ class Track(Generic[T]):
     def at(self, index: int) -> T:
         """Return the state after the event with this index."""
         events, states = self._events(), self._states
-        steps = bisect_right(events, index, key=itemgetter(0))
+        steps = bisect_right(events, index, key=_index_of)
         while len(states) <= steps:
             states.append(self._step(states[-1], events[len(states) - 1]))
         return states[steps]
@@ -65,9 +67,12 @@ class Track(Generic[T]):
 
     def spans(self, view: Callable[[T], V | None], end_us: int) -> list[tuple[int, int, V]]:
         """Return (from_us, to_us, value) for each interval in which a view of the state has one value, except None."""
-        runs = groupby(self.changes(), lambda change: view(change[1]))
-        starts = pairwise([*((next(changes)[0].time_us, value) for value, changes in runs), (end_us, None)])
-        return [(from_us, to_us, value) for (from_us, value), (to_us, _) in starts if value and to_us > from_us]
+        starts: list[tuple[int, V | None]] = []
+        for value, changes in groupby(self.changes(), lambda change: view(change[1])):
+            first_event, _ = next(changes)
+            starts.append((first_event.time_us, value))
+        intervals = pairwise([*starts, (end_us, None)])
+        return [(from_us, to_us, value) for (from_us, value), (to_us, _) in intervals if value and to_us > from_us]
 
 
 class EventIndex:
@@ -104,7 +109,7 @@ class EventIndex:
     def earlier(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:
         """Yield such events, the latest first."""
         events = self.all(*kinds, node=node, key=key)
-        return (events[place] for place in reversed(range(bisect_left(events, before, key=itemgetter(0)))))
+        return (events[place] for place in reversed(range(bisect_left(events, before, key=_index_of))))
 
     def last(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> E | None:
         """Return the latest such event."""
@@ -113,7 +118,7 @@ class EventIndex:
     def later(self, after: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:
         """Yield such events with an index above `after`, in order."""
         events = self.all(*kinds, node=node, key=key)
-        return (events[place] for place in range(bisect_right(events, after, key=itemgetter(0)), len(events)))
+        return (events[place] for place in range(bisect_right(events, after, key=_index_of), len(events)))
 
     def following(self, event: Event, *kinds: type[E], key: str | None = None) -> E | None:
         """Return the next such event of the same node."""

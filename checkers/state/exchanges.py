@@ -1,4 +1,9 @@
-"""Matches the responses and the decisions of coordinators with the requests that they got."""
+"""Matches the responses and the decisions of coordinators with the requests that they got.
+
+The rules for group and transaction coordinators ask here which request a response answers, or which one caused a change
+of state. A request and its response have the same number in their field `request`, and their `key` is the group or the
+transactional id. A simulated handler takes no time, so what it does has the time of its request.
+"""
 
 from collections import defaultdict
 from typing import Any, TypeVar

@@ -1,6 +1,10 @@
 """The changes of leaders that polls of a real cluster have shown, and the losses that a setting permits in them.
 
 No setting lets a running leader lose a record. Polls miss brief states, so a setting can be the cause and not be named.
+
+When a real cluster loses a record, the message should name the weak setting that allowed it, such as `acks=1`. The only
+evidence is the brokers' metadata, which is polled: in a `LeaderSeen`, the broker `told_by` reports that `node` leads. A
+setting is named if a failover of the matching kind overlaps the time between the write and the proof of its loss.
 """
 
 from collections.abc import Iterator
@@ -48,6 +52,7 @@ def setting_behind_loss(
     if acks == 0:
         return "acks=0"
     for failover in _failovers(timeline, partition):
+        # A failover is over shortly after the first poll that shows all replicas in sync again.
         later = timeline.later(failover.after.index - 1, ev.LeaderSeen, key=partition)
         in_sync = (one for one in later if one.leader_epoch >= failover.after.leader_epoch and _is_in_sync(one))
         over_us = next((one.time_us + _HANDOVER_US for one in in_sync), NEVER)
@@ -63,6 +68,7 @@ def _is_in_sync(seen: ev.LeaderSeen) -> bool:
 
 
 def _failovers(timeline: Timeline, partition: str) -> Iterator[_Failover]:
+    """Yield the failovers. `first` is the first report of the current leader epoch; older epochs are ignored."""
     reports: dict[int, ev.LeaderSeen] = {}
     first: ev.LeaderSeen | None = None
     for seen in timeline.all(ev.LeaderSeen, key=partition):

@@ -6,6 +6,9 @@ group {2, 101} is healthy since 8 s, and {2, 102} since the start.
 
 A fault lasts for its `duration_us`, or until its `ended-early` or the heal. Its effect can last longer, so the window
 is extended: by the latency of a slow link, by the delay of an fsync, and by the error of a wall clock.
+
+The *heal* is the event that ends the faults and begins the recovery period. Only permanent faults (`remains`) outlast
+it, and its `outside` lists their nodes. A fault with an `error` was skipped. A `Trait` says what a kind of fault does.
 """
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
@@ -164,6 +167,7 @@ class FaultWindows(Consumer):
             self._running_us[node] = event.time_us
         if event.f == "node-started":
             self._started_us[node] = event.time_us
+            # A restart brings back the node's replicas whose log directory works again.
             self._offline = {one for one in self._offline if one[1] != node or self._replicas[one] > event.time_us}
         if event.f in ("node-started", "node-stopped") and self.clocks[node] <= event.time_us:
             self._moved_clocks.discard(node)
@@ -204,7 +208,9 @@ class FaultWindows(Consumer):
     @handles()
     def _on_heal(self, heal: ev.Heal) -> None:
         self._earliest.clear()
-        self.heal, self.failed, self.late_us = heal, frozenset(heal.outside), heal.time_us + heal.quiet_us // 2
+        self.heal = heal
+        self.failed = frozenset(heal.outside)
+        self.late_us = heal.time_us + heal.quiet_us // 2
         for place in self._windows.until_us:
             if self.failed.isdisjoint(place if isinstance(place, tuple) else (place,)):
                 self._windows.end(place, heal.time_us)
@@ -224,7 +230,8 @@ class FaultWindows(Consumer):
             since_us = max(map(self._punctual_since, needs.nodes))
         else:
             since_us = self.majorities_since(needs.majorities, needs.nodes)
-        return max(needs.not_before_us, since_us and since_us + needs.settle_us)
+        settled_us = since_us + needs.settle_us if since_us else 0  # 0: they have been healthy from the start
+        return max(needs.not_before_us, settled_us)
 
     def is_up(self, node: int) -> bool:
         """Whether the process runs and is not paused."""
@@ -260,11 +267,13 @@ class FaultWindows(Consumer):
         Such a node may be waiting for one peer instead of serving another.
         """
         repairs, targets = self.directories.until_us, self._targets.until_us
+        # A repaired log directory stays offline until the broker restarts.
         if repairs and any(self._started_us.get(node, 0) < repairs.get(node, 0) for node in nodes):
             return FOREVER_US
         return max([self.healthy_since(nodes), *[targets.get(node, 0) for node in nodes]])
 
     def _punctual_since(self, node: int) -> int:
+        """Return the time from which the node's timers, fsyncs and clock are on time."""
         if node in self._down or node in self._moved_clocks:
             return FOREVER_US
         return max(self._running_us.get(node, 0), self._stalls[node])

@@ -3,6 +3,10 @@
 Example: __consumer_offsets-1 loses the last generation of the group "billing" at 5 s. A consumer may then keep a
 partition that the next coordinator gives to another. That says nothing about the group "audit", even in the same
 partition, nor about a partition that a consumer of "billing" got at 12 s.
+
+The history has each record of __consumer_offsets as text: a key that begins with the URL-quoted group, then `=` and the
+value. Only the key of an offset commit has a `/`. A *loss* is a set of committed records (`entries`) that a new leader
+lacked at its `start`. Its `consequence()` is the cause to give for the finding, which is tolerated only if the loss is.
 """
 
 import re
@@ -34,7 +38,11 @@ def _is_commit(record: str) -> bool:
 
 
 def _loss(header: Header, state: SharedState, group: str, since: Event, is_hit: Callable[[str], bool]) -> Cause:
-    """The response of a former coordinator can arrive until the client's request times out."""
+    """Return a loss in the group's partition of __consumer_offsets that took a record which `is_hit` accepts.
+
+    The loss may be a little earlier than `since`, because the response of a former coordinator can arrive until the
+    client's request times out.
+    """
     home = state.ledger.named.get(state.metadata.home(OFFSETS_TOPIC, group))
     since_us = since.time_us - header.recovery_us.get("clients", 0)
     if home is not None:

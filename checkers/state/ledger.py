@@ -12,6 +12,11 @@ A replica's `outstanding` disk faults are those after which its log has not yet 
 replica can be *exempt*: it may lack records although an ISR still lists it. A *bounce* is a restart of a broker, and is
 `unseen` if no ZooKeeper-mode controller could notice it. A leader then *resumes* its old epoch, and the offsets that it
 has lost form a `Fork`, at which the replicas may differ.
+
+The base class rebuilds each replica's log and each leader's own view. `self.view` is the controller's committed
+metadata. A partition's `starts` are its leaders with the logs that they began with; `pending` are those that lack
+records and wait for the controller's report. A start `follows` an entry that was written before it, and `holds` one
+that is in its log.
 """
 
 from collections.abc import Sequence
@@ -143,7 +148,8 @@ class Ledger(ReplicaState):
     @handles()
     def _leader_start(self, event: ev.LeaderStart) -> None:
         partition, log = self._replica(event)
-        isr, log.high_watermark = tuple(event.isr), event.high_watermark
+        isr = tuple(event.isr)
+        log.high_watermark = event.high_watermark
         min_isr = 1 if event.min_isr is None else event.min_isr
         leader = partition.leaders[log.node] = LeaderView(
             node=log.node,
@@ -185,8 +191,10 @@ class Ledger(ReplicaState):
         if (min_isr := event.min_isr) is not None:
             leader.min_isr = min_isr
         partition.min_isr = self.required_isr_size(partition, leader)
-        isr, maximal = leader.isr if (reported := event.isr) is None else tuple(reported), event.maximal_isr
+        isr = leader.isr if (reported := event.isr) is None else tuple(reported)
+        maximal = event.maximal_isr
         if isr != leader.isr and sorted(isr) != sorted(leader.isr):
+            # The ISR has changed, and this event does not say in which partition epoch.
             leader.partition_epoch = None
         leader.set_isr(isr, leader.maximal if maximal is None else maximal)
         self._commit(partition, leader, log, event)
@@ -300,6 +308,7 @@ class Ledger(ReplicaState):
         """Note new registrations, end the exemptions of replicas that cannot be elected, and settle pending losses."""
         was_migrated, self._was_migrated = self._was_migrated, self.view.is_migrated
         changes = self.view.changes
+        # Set only at the event in which a KRaft quorum takes over from ZooKeeper.
         handed_over = self.bounced_brokers if self.view.is_migrated else None
         if handed_over is not None:
             self.bounced_brokers = None

@@ -50,7 +50,13 @@ from fencepost.histories.vocabulary import ElectLeader
 
 
 class LossCauses:
-    """Finds out why a new leader lacks a committed record."""
+    """Finds out why a new leader lacks a committed record.
+
+    In its methods, `start` is the new leader with the log that it began with, and `entry` is the missing record. `view`
+    is the committed metadata, and an election's `before` is the partition's state before it. A `Cause` has, in this
+    order: the reason that makes the loss expected (None for a violation), the explanation, the indexes of the events
+    that show it, and the setting that permits it.
+    """
 
     def __init__(self, view: MetadataView, requests: AdminRequests, voters: int) -> None:
         self._view = view
@@ -92,6 +98,7 @@ class LossCauses:
         fork = partition.fork_behind(entry, start.entries)
         if fork is not None and partition.min_isr >= 2:
             return fork.consequence()
+        # Only an election after the last leader that still had the record can have lost it.
         held = (known.epoch for known in partition.starts if known.epoch < start.epoch and known.holds(entry))
         election = self.unclean_election(partition, max(entry.epoch, max(held, default=-1)), start.epoch)
         if election is not None:
@@ -140,7 +147,7 @@ class LossCauses:
         returning = self._view.registered.get(election.event, ())
         return (
             all(node in returning for node in before.eligible_leader_replicas)
-            and self._elr(partition)
+            and self._has_eligible_leader_replicas(partition)
             and _fault(partition, start.node, entry) is not None
         )
 
@@ -161,7 +168,7 @@ class LossCauses:
             isr = "unknown" if fault.isr_at_registration is None else str(list(fault.isr_at_registration))
             why = f"When it registered again the ISR was {isr}, so another replica should have become the leader"
             return Cause(None, f"{lost}. {why}", events)
-        if self._elr(partition):
+        if self._has_eligible_leader_replicas(partition):
             why = "With eligible leader replicas, a broker is no candidate after an unclean shutdown"
             return Cause(None, f"{lost}. {why}", events)
         if partition.min_isr < 2:
@@ -178,7 +185,7 @@ class LossCauses:
             name = f"{factor}=1" if is_set else "a replication factor of 1"
         return Cause(None, f"{lost}, and {name} let the record count as committed on that replica alone", events, name)
 
-    def _elr(self, partition: PartitionLedger) -> bool:
+    def _has_eligible_leader_replicas(self, partition: PartitionLedger) -> bool:
         return self._view.is_on(partition.topic, "eligible.leader.replicas.enable")
 
 

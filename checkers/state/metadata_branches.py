@@ -4,6 +4,10 @@ Example: the controllers apply the batches a, b and c, and two of them lose thei
 commits d. The branches are a-b-c and a-d. Only controllers report records, so a node's digest tells where it is.
 
 Generated faults never make a quorum forget. Without forced or catastrophic faults, nothing is tracked.
+
+Checkers use this to compare a node only with its own branch, and to decide whether forgotten metadata can explain a
+finding. A *digest* is the hash of the metadata image after a batch. The header's `asked` lists the faults that the user
+has forced, and `beyond` the catastrophic ones.
 """
 
 from dataclasses import dataclass
@@ -38,10 +42,12 @@ class MetadataBranches(Consumer):
         self.has_forked = False
         self.agreed: ev.Recovered | None = None
         self._roles = {"controller": header.controllers, "broker": header.brokers}
-        self._has_catastrophes, self._has_lost = bool(header.beyond), False
+        self._has_catastrophes = bool(header.beyond)
+        self._has_lost_synced_data = False
         #: The batch that was committed last, and the ends of the branches that were left.
         self._head: _Batch | None = None
         self._abandoned: list[_Batch] = []
+        #: (end offset, digest) of each batch in the tree
         self._known: set[tuple[int, str]] = set()
         #: digest -> the last batch that led to this image
         self._batches: dict[str, _Batch] = {}
@@ -50,7 +56,7 @@ class MetadataBranches(Consumer):
 
     @handles()
     def _on_lost(self, event: ev.DiskLost) -> None:
-        self._has_lost |= event.key.startswith(METADATA_LOG) and bool(event.wiped or event.damaged)
+        self._has_lost_synced_data |= event.key.startswith(METADATA_LOG) and bool(event.wiped or event.damaged)
 
     @handles()
     def _on_started(self, event: ev.NodeStarted) -> None:
@@ -67,10 +73,11 @@ class MetadataBranches(Consumer):
         before = self._digests.get((event.node, event.role))
         self._digests[event.node, event.role] = event.digest
         is_new = event.records and (event.end_offset, event.digest) not in self._known
+        # Only the first report adds a batch to the tree, and only if its parent is known.
         if not is_new or (before is not None and before not in self._batches):
             return
         parent = None if before is None else self._batches[before]
-        if self._has_lost and self._head is not None and parent is not self._head:
+        if self._has_lost_synced_data and self._head is not None and parent is not self._head:
             self._abandoned.append(self._head)
             self.has_forked, self.agreed = True, None
         self._known.add((event.end_offset, event.digest))
@@ -87,7 +94,7 @@ class MetadataBranches(Consumer):
     @property
     def may_have_forgotten(self) -> bool:
         """Whether nodes may be on different branches. After a catastrophic loss, that is so even before the fork."""
-        return self.has_forked or (self._has_lost and self._has_catastrophes)
+        return self.has_forked or (self._has_lost_synced_data and self._has_catastrophes)
 
     def is_new_after_fork(self, event: ev.MetadataApplied) -> bool:
         """Whether this is the first report of a batch, and the log has forked. Its offsets may have been used."""

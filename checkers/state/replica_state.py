@@ -3,6 +3,12 @@
 Example: replica 3 wrote offsets 0 to 9 of orders-0, and a power loss took the offsets from 7 on. Its log now has 0 to
 6. The fault is stored with the lost records, because it may explain a later loss, and because it exempts the replica
 from some rules for a while.
+
+This module only keeps state; the rules about replication and lost records read it. A partition's records form a tree of
+`LogEntry` objects below its `root`, and each log is a path in it, so equal logs share their entries. `log.cut(n)`
+truncates to offset n. A disk fault is `outstanding` until the log has grown back to its former end. An *exempt* replica
+may lack records although an ISR lists it: a leader's ISR (`leader.exempt`) or the controller's
+(`exempt_in_committed_isr`).
 """
 
 from typing import Any
@@ -44,9 +50,12 @@ class ReplicaState(Consumer):
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}
         self._by_key: dict[tuple[str, str], PartitionLedger] = {}
+        #: broker -> its partitions by name
         self._hosted: dict[int, dict[str, PartitionLedger]] = {}
         self._incarnations: dict[int, str] = {}
+        #: (key of a partition, record) -> where it was written
         self._written: dict[tuple[str, str], list[tuple[PartitionLedger, LogEntry]]] = {}
+        #: (entry before, leader epoch, first record, number of records) -> the entries of a real client's batch
         self._batches: dict[tuple[LogEntry, int, str, int], list[LogEntry]] = {}
         self._last_event: Event | None = None
         self._last_partition: PartitionLedger
@@ -91,7 +100,8 @@ class ReplicaState(Consumer):
             return
         log = partition.replica(node)
         listing = [leader for leader in partition.leaders.values() if leader.lists(node)]
-        lost, is_member = tuple(log.cut(event.from_offset)), self._is_member(partition, node)
+        lost = tuple(log.cut(event.from_offset))
+        is_member = self._is_member(partition, node)
         incarnation = self._incarnations.get(node)
         fault = DiskFault(
             node=node,
@@ -147,6 +157,7 @@ class ReplicaState(Consumer):
     def _log_append(self, event: ev.LogAppend) -> None:
         partition, log = self._replica(event)
         base, epoch, entries = event.base_offset, event.leader_epoch, log.entries
+        # A follower jumps over the offsets that its leader (`compacted_by`) has removed.
         if base > len(entries) and event.compacted_by is not None:
             _skip_removed(partition, log, base, partition.replica(event.compacted_by))
         if base > len(entries):
@@ -155,10 +166,11 @@ class ReplicaState(Consumer):
         if base != len(entries):
             log.cut(base)
         last = entries[-1] if entries else partition.root
+        # Only a real client's batch has a count. Other appends list each record.
         count = event.count_
         if count is not None:
             entries += self._batch_after(last, count, event)
-        if count is None:
+        else:
             for record in event.records_:
                 known = last.children.get((epoch, record))
                 if known is None:

@@ -74,11 +74,16 @@ class SharedState:
         may notice later, so `since` is when the rule's subject began, such as a transaction.
         """
         created, removed = self.metadata.created, self.metadata.removed
-        for topic_id, successor in pairwise([*(self.metadata.ids_of(topic) or [""]), ""]):
+        topic_ids = self.metadata.ids_of(topic) or [""]  # "" stands for a topic whose id is not known, or for none
+        for topic_id, successor in pairwise([*topic_ids, ""]):
             starts = [request.invoked for request in self._deletions(topic, topic_id)]
             if topic_id in removed:
                 starts.append(removed[topic_id].event)
-            if starts and max(min(starts), created.get(topic_id, 0)) <= until and since <= created.get(successor, NOW):
+            if not starts:
+                continue
+            missing_from = max(min(starts), created.get(topic_id, 0))
+            missing_until = created.get(successor, NOW)
+            if missing_from <= until and since <= missing_until:
                 return True
         return False
 
@@ -163,7 +168,8 @@ class SharedState:
 
     def updates(self, event: Event) -> list[tuple[str, Handler]]:
         """The parts that learn from events of this kind, in order, each with the method to call."""
-        calls, is_fault = [("timeline", self.timeline.handler_for(event))], event.type == FAULT
+        calls = [("timeline", self.timeline.handler_for(event))]
+        is_fault = event.type == FAULT
         for name in _PARTS:
             part: Consumer = getattr(self, name)
             if name in self._failures or not (event.f in (part.consumes or ()) or (is_fault and part.consumes_faults)):
@@ -189,6 +195,7 @@ class _Removed:
 
 
 _CHANGES = (ev.LogPosition, ev.ReplicaStopped, ev.IsrEvent, ev.CoordinatorEvent, ev.ConsumerEvent)
+#: In the order in which they get an event, after the timeline.
 _PARTS = (
     "branches",
     "metadata",
@@ -200,6 +207,7 @@ _PARTS = (
     "transaction_logs",
     "exchanges",
 )
+#: part -> the parts that read it, and so fail with it
 _BUILT_ON = {
     "metadata": ("requests", "ledger", "transaction_logs"),
     "requests": ("ledger", "transaction_logs"),

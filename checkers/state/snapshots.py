@@ -85,15 +85,18 @@ class LogSnapshots:
         self._state = ReplicaState(header, MetadataView(header), voters_can_change=False)
 
     def after(self, logs: Logs, event: ev.ReplicaEvent | ev.DiskLost) -> Logs:
+        """Feed the event to the mutable state, and copy what has changed in the log of the event's broker."""
         with suppress(ContradictoryHistoryError):  # The checkers report it. The log stays as it was.
             self._state.feed(event)
         log, committed = logs.of(event.node), logs.committed
         topic_id = topic_id_of(event.key) if isinstance(event, ev.DiskLost) else event.topic_id
+        # A recreated topic begins with an empty log. The loss or removal of another topic's files changes nothing.
         if topic_id != log.topic_id:
             if isinstance(event, ev.DiskLost | ev.ReplicaStopped):
                 return logs
             log = Log(topic_id)
         entries = self._state.partition(key_of(event.key), topic_id).replica(event.node).entries
+        # After a truncation the old snapshot is no longer a prefix of the log, so all entries are copied again.
         if len(entries) < log.end or (log.end and entries[log.end - 1] is not log.entries[log.end - 1]):
             log = log._replace(end=0)
         log = log.extended(entries[log.end :])
@@ -137,7 +140,8 @@ class MetadataSnapshots:
         self._view, self._merge = MetadataView(header), merge
 
     def after(self, metadata: Metadata, event: Event) -> Metadata:
-        view, applied = self._view, event if self._merge is None else self._merge(event)
+        view = self._view
+        applied = event if self._merge is None else self._merge(event)
         if not isinstance(applied, ev.MetadataApplied):
             return metadata
         view.take(applied)

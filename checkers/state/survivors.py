@@ -4,6 +4,10 @@ The failed nodes are those that a fault still affects, and the brokers that a cl
 returns the cause of an expected loss, or `NO_CAUSE` if the failed nodes do not explain a finding. Example: broker 3
 stays down. That explains a failed write to a partition with the replicas 2 and 3 and min.insync.replicas=2. It explains
 nothing about a partition with the replicas 1, 2 and 3.
+
+The *heal* ends all faults but the permanent ones. The recovery rules then expect the cluster to serve, and ask here
+before they report that it does not. A partition's `name` is "orders-0/<topic id>", and its key is "orders-0". The
+`seen_` methods are for real clusters, where only polls of the brokers' metadata (`LeaderSeen`) show the partitions.
 """
 
 from collections.abc import Iterable
@@ -41,12 +45,12 @@ class Survivors:
     def __init__(self, header: Header, state: SharedState) -> None:
         self._header, self._state = header, state
         timeline = state.timeline
-        self.unregistered: dict[int, Event] = {
-            broker: event
-            for broker, event in state.metadata.unregistered.items()
-            if (request := timeline.last(NOW, ev.UnregisterBroker, key=str(broker))) and request.type != FAIL
-            if not any(timeline.later(event.index, ev.NodeStarted, node=broker))
-        }
+        self.unregistered: dict[int, Event] = {}
+        for broker, event in state.metadata.unregistered.items():
+            request = timeline.last(NOW, ev.UnregisterBroker, key=str(broker))
+            was_requested = request is not None and request.type != FAIL
+            if was_requested and not any(timeline.later(event.index, ev.NodeStarted, node=broker)):
+                self.unregistered[broker] = event
         self.failed = state.faults.failed.union(self.unregistered)
         self.brokers = self.among(dict.fromkeys((*header.brokers, *state.metadata.brokers)))
 
@@ -117,10 +121,11 @@ class Survivors:
 
     def seen_unavailable(self, place: str) -> Cause:
         """Like `unavailable` on a real cluster, by the last poll of a partition or by the settings of its topic."""
-        seen, setting = self._state.timeline.last(NOW, ev.LeaderSeen, key=place), self._state.metadata.setting
+        seen = self._state.timeline.last(NOW, ev.LeaderSeen, key=place)
+        setting = self._state.metadata.setting
         is_state = place.startswith(TRANSACTIONS_TOPIC)
-        minimum = ("transaction.state.log.min.isr", "2") if is_state else ("min.insync.replicas", "1")
-        wanted = int(self._header.topic_config.get(minimum[0]) or setting(topic_of(place), *minimum))
+        name, default = ("transaction.state.log.min.isr", "2") if is_state else ("min.insync.replicas", "1")
+        wanted = int(self._header.topic_config.get(name) or setting(topic_of(place), name, default))
         if seen is not None:
             failed, replicas = sorted(self.failed.intersection(seen.replicas)), len(seen.replicas)
         elif place in _FACTORS:

@@ -91,7 +91,8 @@ class Timeline(EventIndex):
 
     def last_of_process(self, before: int, *kinds: type[E], node: int) -> E | None:
         """Like `last`, but only among the events of the node's current process."""
-        event, boundary = self.last(before, *kinds, node=node), self.last(before, *PROCESS_EVENTS[:2], node=node)
+        event = self.last(before, *kinds, node=node)
+        boundary = self.last(before, ev.NodeStarted, ev.NodeStopped, node=node)
         return None if event is None or (boundary is not None and boundary.index > event.index) else event
 
     # --- controllers and quorums --------------------------------------------------------------------------------------
@@ -106,6 +107,8 @@ class Timeline(EventIndex):
 
     def successor(self, node: int, before: int = NOW) -> ev.ControllerClaimed | ev.MigrationClaimed | None:
         """If a node was a controller and another had taken over since, return the latest takeover."""
+        # A claim is a node's announcement that it is the controller. In a migration, the quorum and ZooKeeper count
+        # their epochs separately, so only the claims on the node's own side are compared. The latest comes first.
         claims = [
             claim
             for claim in self.earlier(before, ev.ControllerClaimed, ev.MigrationClaimed)
@@ -139,15 +142,14 @@ class Timeline(EventIndex):
 
     def zookeeper_server(self, broker: int, before: int = NOW) -> int | None:
         """Return the ZooKeeper server that a broker last connected to, if that is known."""
-        registered, attached = (
-            self.last(before, ev.BrokerRegistered, node=broker),
-            self.earlier(before, ev.ZkSessionAttached),
-        )
+        registered = self.last(before, ev.BrokerRegistered, node=broker)
+        attached = self.earlier(before, ev.ZkSessionAttached)
         return None if registered is None else next((e.node for e in attached if e.session == registered.session), None)
 
     def successions(self) -> dict[str, list[ev.Observation]]:
         """Return the events in which nodes took a role in a newer epoch: `CONTROLLER`, `ENSEMBLE`, or a partition."""
         found: dict[str, list[ev.Observation]] = {}
+        # role -> (topic id, highest epoch). The epochs of a recreated topic begin again.
         epochs: dict[str, tuple[str | None, int]] = {}
         for event in self.all(ev.ControllerClaimed, ev.RaftState, ev.ZkState, ev.LeaderStart, ev.LeaderSeen):
             match event:

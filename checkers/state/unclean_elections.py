@@ -2,6 +2,9 @@
 
 The history does not show which records an election took. The former leader may go on acknowledging writes for a while.
 That is over when a poll after the response shows a new leader epoch with all replicas in the ISR.
+
+Checkers tolerate the loss of a record that was sent before that end. A poll (`LeaderSeen`) is a broker's metadata about
+the partition.
 """
 
 from typing import NamedTuple

@@ -34,6 +34,7 @@ class VoterSets(Consumer):
         self._own: dict[int, list[Any]] = {}
         #: Whether the last event changed `counted` or `lost`.
         self.changed = False
+        #: (epoch, node) of the last elected leader
         self._leader: tuple[int, int | None] = (-1, None)
 
     @property
@@ -60,6 +61,7 @@ class VoterSets(Consumer):
 
     @handles()
     def take(self, event: ev.RaftVoters | ev.RaftState) -> None:
+        """Take a controller's voter set, or its election. A voter is reported as (id, log directory, address)."""
         node = event.node
         if not self.can_change:
             return

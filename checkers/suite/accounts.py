@@ -56,13 +56,13 @@ def all_of(events: ByKind, kind: type[E]) -> Iterator[E]:
 
 def audit(header: Header, events: ByKind, claims: Claims) -> None:
     """Count what clients had acknowledged, and leave open each claim whose counts do not balance."""
-    if header.application is None:
+    if header.application is None:  # Fencepost's own clients
         records = sum(map(acknowledged_records, [*all_of(events, ev.Produce), *all_of(events, ev.Txn)]))
         commits = sum(event.type == OK and event.offsets != {} for event in all_of(events, ev.CommitOffsets))
         for kind, number in ((ClaimKind.ACKNOWLEDGED_RECORDS, records), (ClaimKind.COMMITTED_OFFSETS, commits)):
             if number:
                 claims[ClaimId(kind)].count(Count.ACKNOWLEDGED, number)
-    elif header.client is None:
+    elif header.client is None:  # a user's program, and not the test of a client library
         _audit_application(Facts.of(header), events, claims)
     for claim in claims.values():
         acknowledged, accounted = claim.counts[Count.ACKNOWLEDGED], sum(claim.counts[what] for what in _ACCOUNTED)
@@ -94,7 +94,8 @@ def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
     _add(claim(ClaimId(ClaimKind.TRANSACTIONS)), Count.ABORTED, transactions.count(FAIL))
     restarts = len(events.get(ev.NodeStarted.F, ())) - len({event.node for event in all_of(events, ev.NodeStarted)})
     leaders = _leader_changes(events)
-    written, coordinators = _first_records(events), _coordinator_changes(events, leaders, _first_commits(events))
+    written = _first_records(events)
+    coordinators = _coordinator_changes(events, leaders, _first_commits(events))
     expired = len(events.get(ev.GroupMemberExpired.F, ())) + sum(
         one.how == "lost" for one in all_of(events, ev.ConsumerRebalanced)
     )
@@ -119,7 +120,7 @@ def _add(claim: Claim | None, what: Count, number: int) -> None:
 
 
 def _elections(events: ByKind) -> int:
-    """Real servers report no claims, only the leaders of the quorum's epochs."""
+    """Count the elected controllers. Real servers show only the leaders of the quorum's epochs."""
     claimed = len(events.get(ev.ControllerClaimed.F, ()))
     return claimed or len({event.leader_epoch for event in all_of(events, ev.RaftState) if event.state == "leader"})
 

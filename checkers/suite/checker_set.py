@@ -189,6 +189,7 @@ class _Group:
         return None
 
     def _route(self, event: Event) -> _Route:
+        """List the calls for events of this kind: the `before` hooks, the shared state, and then the checkers."""
         name, is_fault = event.f, event.type == FAULT
         checkers = self._consumers[name]
         if is_fault or self._has_unselective or self._failures:
@@ -213,6 +214,7 @@ class _Group:
         return self._all_routes[-1]
 
     def _fail(self, owner: BaseChecker | str, failure: str) -> None:
+        """Record that a checker or a part of the state has raised, and have the routes built again without it."""
         self.has_crashed = True
         if isinstance(owner, str):
             self._state.remove(owner, failure)
@@ -250,7 +252,11 @@ class _Group:
         return result
 
     def _audited(self, checker: BaseChecker, result: Result) -> Result:
-        """Leave a claim open if a check of it was due and is missing. A checker without events is not applicable."""
+        """Leave a claim open if a check of it was due and is missing. A checker without events is not applicable.
+
+        A checker declares the events that it cannot work without (`needs`). Its `due` maps a rule to the classes of
+        event after which that rule must have been checked at least once.
+        """
         consumed = checker.consumes or frozenset()
         wanted = checker.needs.union(consumed.intersection(_OPERATIONS)) or consumed
         if result.verdict == VALID and wanted and wanted.isdisjoint(route.events[0].f for route in self._all_routes):

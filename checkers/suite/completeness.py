@@ -4,6 +4,10 @@ The header has all of its fields, and no event's index is skipped. The history h
 they began, and each fault that the nemesis says it fired. What the history shows has left its `traces`.
 
 Histories of earlier releases are not checked here: they have fewer fields, and may have fewer observations.
+
+A *claim* is one thing that a run is to show. `leave_open` gives a reason why it has not, which makes the verdict
+UNKNOWN. `events` has the history's events by their names (`F`). Each run has a `Heal`, which ends the faults except on
+the nodes `outside`, and a `QuietEnd`, which ends the recovery period after it.
 """
 
 from collections.abc import Iterator
@@ -47,7 +51,7 @@ def _missing_records(header: Header, events: ByKind) -> Iterator[str]:
     faults = [event for listed in events.values() for event in listed if isinstance(event, ev.Injected)]
     if unrecorded := sorted(set(header.fired_faults).difference(fault.fault for fault in faults)):
         yield f"fault {unrecorded[0]} was fired, but it is neither injected nor skipped"
-    if header.target is None:
+    if header.target is None:  # a simulated cluster
         yield from _faults_without_effect(faults, events)
 
 

@@ -2,6 +2,10 @@
 
 Example: a broker became a leader in KRaft mode, so a controller must have been elected. If the model forgets to record
 elections, their checker has nothing to object to, and only this comparison keeps the run from being VALID.
+
+There are two tables. `Trace(A, (B,))` reads "a history with an A must have a B". A `Transition` compares successive
+events: if a log's offsets go back, the history must have a truncation. Both only ask whether a kind of event (its name
+is `F`) is missing altogether. A header without a `target` is that of a simulation; real servers show far fewer events.
 """
 
 from collections.abc import Callable, Iterator
@@ -44,14 +48,14 @@ class Transition(NamedTuple):
     effect: type[Declared]
 
 
-def _goes_back(before: Event, after: Event) -> bool:
+def _rewrites_offsets(before: Event, after: Event) -> bool:
     if isinstance(before, ev.LogAppend) and not before.records:  # it only skipped compacted offsets
         return False
     appends = ev.LogAppend | ev.RaftAppend | ev.ZkAppend
     return isinstance(before, appends) and isinstance(after, appends) and after.base_offset <= before.base_offset
 
 
-def _goes_on(before: Event, after: Event) -> bool:
+def _acts_after_pause(before: Event, after: Event) -> bool:
     return isinstance(before, ev.NodePaused) and after.time_us > before.time_us and after.f != before.f
 
 
@@ -67,12 +71,12 @@ def _has_downgrade(events: ByKind) -> bool:
 
 
 _TRANSITIONS = (
-    Transition((ev.LogAppend, ev.LogOpened), _goes_back, ev.LogTruncate),
-    Transition((ev.RaftAppend, ev.RaftSnapshotLoaded), _goes_back, ev.RaftTruncate),
-    Transition((ev.ZkAppend, ev.ZkSnapshot), _goes_back, ev.ZkTruncate),
+    Transition((ev.LogAppend, ev.LogOpened), _rewrites_offsets, ev.LogTruncate),
+    Transition((ev.RaftAppend, ev.RaftSnapshotLoaded), _rewrites_offsets, ev.RaftTruncate),
+    Transition((ev.ZkAppend, ev.ZkSnapshot), _rewrites_offsets, ev.ZkTruncate),
     Transition((ev.LeaderStart, ev.HighWatermark), _has_other_isr, ev.IsrChanged),
     Transition((ev.LogOpened,), lambda before, after: before.topic_id != after.topic_id, ev.ReplicaStopped),
-    Transition((ev.NodePaused, ev.RaftAppend, ev.ZkAppend, ev.MetadataApplied), _goes_on, ev.NodeResumed),
+    Transition((ev.NodePaused, ev.RaftAppend, ev.ZkAppend, ev.MetadataApplied), _acts_after_pause, ev.NodeResumed),
     Transition((ev.ControllerClaimed,), lambda before, after: True, ev.ControllerRenounced),
 )
 _OF_ZOOKEEPER = (ev.ZkState, ev.ZkAppend, ev.ZkApply, ev.ZkSession, ev.ZkSessionAttached, ev.ZkAnswered, ev.ZkWatch)

@@ -40,6 +40,10 @@ def by_key(pairs: Iterable[tuple[T, T]]) -> dict[T, list[T]]:
 class Comparison:
     """The outputs of one pipeline.
 
+    The `reader` has the application's requests and the topics' records. Its `facts` are the run's options and outcome:
+    `was_stopped` means that Fencepost ended the application, and `must_catch_up` is `--until-caught-up`. A `Standing`
+    says how far a consumer group had come at the event `end`.
+
     gaps: why the absence of damage proves nothing.
     compared: the number of records.
     """
@@ -86,6 +90,7 @@ class Comparison:
             self.gaps.append(f"the application had no output in {', '.join(empty)}{wrote}; check --pipeline")
 
     def _pairs(self, topic: str) -> list[_Pair]:
+        """Return the records of a topic. Each is known by the batch that wrote it (`send`), and its `place` there."""
         contents = self._reader.contents
         return [
             (contents[one.send].keys[one.place], contents[one.send].values[one.place])
@@ -123,7 +128,9 @@ class Comparison:
             yield Finding(SAME_OUTPUT, self._damage(what, wrong), [topic])
 
     def _compare_records(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
-        have, want, topics = Counter(pairs), Counter(expected), [*self._sources, topic]
+        have = Counter(pairs)
+        want = Counter(expected)
+        topics = [*self._sources, topic]
         extra, missing = have - want, want - have
         new = [pair for pair in extra.elements() if pair not in want]
         if new:
@@ -142,6 +149,7 @@ class Comparison:
             yield Finding(KEY_ORDER, self._damage(what, keys), topics)
 
     def _damage(self, what: str, keys: Sequence[str | None]) -> Damage:
+        """Describe a difference, and name its likely trigger: a restart, or else a failed write."""
         reader = self._reader
         stops = [stop for listed in reader.stops.values() for stop in listed]
         own_sends = (send for partition in reader.finish() for send in partition.sends if send.owner is not None)

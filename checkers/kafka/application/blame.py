@@ -11,6 +11,10 @@ that had the record.
 
 Example: an input has no output. An instance committed past it, and was then killed. So the application is at fault, and
 should commit only after the output is stored.
+
+The `reader` has what the cluster saw. `reader.finish()` returns all partitions, each with its sends, its fetches
+(`reads`) and its commits by group. `reader.contents` has the ids of a send's records. An input that is None is not in
+Kafka: it is an HTTP request, or a row of an *outbox*, a table that the application copies to a topic.
 """
 
 from collections.abc import Mapping, Sequence
@@ -218,16 +222,22 @@ def _was_passed_by_reset(partition: Partition, offset: int) -> bool:
 def _after_delivery(
     reader: ApplicationReader, records: Sequence[Stored], worked_to: Mapping[str | None, int]
 ) -> tuple[Blame, tuple[int, ...]]:
-    """A stop explains the skips only if one also explains the last of each partition. A filter goes on after it."""
+    """Explain why records that were fetched have no output: a failed call, a stop after the commit, or neither.
+
+    A stop explains the skips only if one also explains the last of each partition. Otherwise the application has gone
+    on skipping records, as a filter does.
+    """
 
     def is_explained(record: Stored) -> bool:
         is_at_end = reader.facts.was_stopped and record.offset > worked_to.get(record.send.sent.key, -1)
         return is_at_end or _crash_after_commit(reader, record) is not None
 
-    first, lasts = records[0], {one.send.sent.key: one for one in records}
+    first = records[0]
+    lasts = {one.send.sent.key: one for one in records}
     commits = tuple(commit.event.index for commit in _passing_commits(reader, first)[:1])
     advice = "Commit an offset only after its output is stored; auto-commit does not wait for that"
-    calls, crash = _failed_calls(reader, first), _crash_after_commit(reader, first)
+    calls = _failed_calls(reader, first)
+    crash = _crash_after_commit(reader, first)
     if calls and (crash is None or calls[0].index < crash[0].index):
         why = f"{_call_words(reader, calls[0])}, and it went on without the output"
         remedy = "Repeat a call that has failed, or exit; commit only after it has succeeded"
@@ -265,6 +275,7 @@ def _call_words(reader: ApplicationReader, call: ev.DependencyStep) -> str:
 
 
 def _after_attempt(send: Send, is_outbox: bool) -> Blame:
+    """Explain an output that was sent and is not in the log. A transactional send has a `promise` once it commits."""
     if send.is_transactional and send.promise is None:
         return Party.APPLICATION.blamed(
             "its transaction did not commit, and the application went on",

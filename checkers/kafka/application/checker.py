@@ -119,11 +119,18 @@ class Application(Guarantees):
         return send.owner is not None
 
     def _check_own_writes(self) -> dict[Partition, Losses]:
+        """Report lost, duplicate and reordered writes, and count what became of each acknowledged record.
+
+        A *send* is one batch in a Produce request, and a record is known by its send and its `place` in it. `Losses`
+        has the sends that were `compared` with the log, and the missing records: `lost`, or `unsure` if retention or
+        the like may have removed them. A *challenge* is a write that met a fault.
+        """
         claim = self.turn_to(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS, APPLICATION))
         losses = self.check_writes(self.reader.finish())
         self._note_unchecked_writes(losses)
         for partition, found in losses.items():
-            due, expired_below = set(found.compared), 0 if partition.log is None else partition.log.expired_below
+            due = set(found.compared)
+            expired_below = 0 if partition.log is None else partition.log.expired_below
             missing = {(one.send, one.place): Count.NOT_READ for one in found.unsure}
             missing |= {(one.send, one.place): self.lost[one.send.records[one.place]] for one in found.lost}
             for send in filter(self.is_own, promised_sends(partition.sends)):
@@ -182,6 +189,7 @@ class Application(Guarantees):
             self._attribute(rule, damage, [*topics, str(damage.key), topic_of(str(damage.key))])
 
     def _attribute(self, rule: Rule, damage: Damage, subjects: Sequence[str]) -> None:
+        """Report a finding, and name the known bug of a client library behind it. An accepted bug gives only a gap."""
         bug = bug_behind(self._facts, rule, damage, subjects)
         if bug is None:
             super().found(rule, damage)
@@ -192,19 +200,20 @@ class Application(Guarantees):
             super().found(rule, damage._replace(blame=bug.blame))
             self.violations[known:] = [replace(one, client_bug=bug.name) for one in self.violations[known:]]
 
-    def _judges_copies(self, topic: str) -> bool:
+    def _checks_duplicates(self, topic: str) -> bool:
         """A pipeline's own rules say what it may write again. A missing feature can be the cause of a restart."""
         return not self._facts.lacks_feature and all(topic not in sinks for _, sinks in self._facts.topics)
 
     def counts_restarts(self, topic: str) -> bool:
         """A compacted topic holds the last value of each key, so a new process may write its state again."""
-        return self._judges_copies(topic) and topic not in self._facts.compacted
+        return self._checks_duplicates(topic) and topic not in self._facts.compacted
 
     def cannot_tell_duplicates(self, topic: str, records: int) -> None:
-        if self._judges_copies(topic) and not self._facts.allows(rules.TWICE, topic):
+        if self._checks_duplicates(topic) and not self._facts.allows(rules.TWICE, topic):
             super().cannot_tell_duplicates(topic, records)
 
     def _note_unchecked_writes(self, losses: Mapping[Partition, Losses]) -> None:
+        """Add a gap for writes that could not be checked, and a note for records that the producer gave up on."""
         given_up: dict[str, set[str]] = {}
         for partition, found in losses.items():
             if found.unchecked[NOT_READ]:
@@ -270,6 +279,11 @@ class Application(Guarantees):
         self.notes += [f"{words}; their order was not checked" for words in without_id_words(self.reader, records)]
 
     def _check_progress(self, end: Event) -> Progress:
+        """Report stalled consumers and producers.
+
+        `progress.standings` has each group's steps forward (`advances`), and how many records it has `left`. The
+        `unseen` groups never commit, so their progress is not known.
+        """
         claim = self.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))
         progress = Progress(self.reader, self._facts.ended_us or end.time_us)
         claim.covers += coverage.covered_groups(progress)

@@ -1,4 +1,11 @@
-"""Finds the records that retention has deleted before the application fetched them."""
+"""Finds the records that retention has deleted before the application fetched them.
+
+The check of an application uses this to say that input was never read, which setting deleted it, and what to change.
+
+`reader.finish()` returns the partitions as the cluster saw them. Each has the application's fetches (`reads`), and the
+events in which retention raised a replica's log start offset (`deletions`). Its `log` still lists the deleted batches,
+and `expired_below` is the leader's log start offset. `facts.fed` are the topics that Fencepost fills with input.
+"""
 
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -9,6 +9,10 @@ the requests that the consumers sent, and from the logs:
 
 Example: orders-0 has ten records, and the group has committed offset 7. Three are left, and the oldest of them has
 waited since its arrival.
+
+A partition has the application's fetches (`reads`), the batches that were produced (`sends`), and the `commits` of each
+group. A send without an `owner` is not the application's. The *feed* is Fencepost's own producer of input for the
+topics `facts.fed`; `facts.topics` has the (input topics, output topics) of each pipeline.
 """
 
 from bisect import bisect_right
@@ -111,7 +115,8 @@ def unfetched(reader: ApplicationReader, group: Group, now_us: int) -> tuple[ev.
     waiting = {
         each.key for each in partitions if not each.reads and each.topic in topics.intersection(reader.facts.fed)
     }
-    for event in {one.instance: one for one in group.membership if one.time_us <= now_us}.values():
+    last_by_instance = {one.instance: one for one in group.membership if one.time_us <= now_us}
+    for event in last_by_instance.values():
         is_gone = any(stop.index > event.index for stop in reader.stops.get(event.instance, ()))
         if isinstance(event, ev.AppAssignment) and not is_gone and (own := waiting.intersection(event.partitions)):
             return event, min(own)
@@ -159,7 +164,8 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     expired: the offset below which retention has deleted its records.
     """
     assert partition.log is not None
-    group, batches = standing.group, partition.log.batches
+    group = standing.group
+    batches = partition.log.batches
     instances = group.instances
     reads = [read for read in partition.reads if not instances or read.instance in instances]
     commits = partition.commits.get(group.name, [])

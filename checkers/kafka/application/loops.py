@@ -1,5 +1,9 @@
 """Finds output that goes on after the input has ended.
 
+A *send* is one batch in a Produce request, and a `Stored` is a record in a log, with its send and its place in that. An
+output is a *copy* of an input if both have the same id. A consumer group's `Standing` lists when it moved on
+(`advances`).
+
 *OutputEnds.* Example: a service reads its own dead-letter topic, fails again, and writes each record back to it. The
 rule counts the copies of one input that are written after the last input was passed and the last fault has ended. It
 looks at the topics that the application reads itself, and at the outputs of `--expect each`. The run is INVALID if the
@@ -22,9 +26,12 @@ from fencepost.histories.plurals import count
 #: Fewer copies are ordinary duplicates.
 _LEAST_COPIES = 4
 #: The limit for progress can be minutes, in which a loop would fill the memory.
-_MANY_COPIES, _MANY_COPIES_US, _MOST_COPIES = 100, 30_000_000, 2_000
+_MANY_COPIES = 100
+_MANY_COPIES_US = 30_000_000
+_MOST_COPIES = 2_000
 #: A loop has ended after a pause of so many times its longest, and at least of this time.
-_PAUSES, _LEAST_PAUSE_US = 3, 3_000_000
+_PAUSES = 3
+_LEAST_PAUSE_US = 3_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +143,8 @@ class LateOutput:
             number = len(copies) // max(1, inputs.total() if own_id is None else inputs[own_id])
             times_us = [send.sent.time_us for send in copies]
             if number >= _LEAST_COPIES and self._goes_on(times_us):
-                first, length_us = next(iter(copies.values())), times_us[-1] - times_us[0]
+                first = next(iter(copies.values()))
+                length_us = times_us[-1] - times_us[0]
                 loops.append(Loop(topic, first, number, length_us, topic in self._read, is_copy=own_id is not None))
         return loops
 

@@ -111,7 +111,11 @@ class Pipeline:
     """
 
     def __init__(self, reader: ApplicationReader, progress: Progress, sources: list[str], sinks: list[str], end: Event):
-        self._reader, self._progress, self._sources, self._sinks, self._end = reader, progress, sources, sinks, end
+        self._reader = reader
+        self._progress = progress
+        self._sources = sources
+        self._sinks = sinks
+        self._end = end
         self._source = ", ".join(sources) or ("--input-ids" if reader.facts.accepted_ids is None else "the HTTP feed")
         self._sink = ", ".join(sinks) or "--output-ids"
         self.gaps: list[str] = []
@@ -161,6 +165,7 @@ class Pipeline:
         facts = self._reader.facts
         requests = Counter([*(facts.accepted_ids or ()), *(one for one in facts.unsure_ids if one in self._outputs)])
         unknown = [name for name in self._outputs if name not in requests and name not in self._inputs]
+        # Each failed request without a known id can explain one unknown output, unless no output matches at all.
         if len(unknown) < len(self._outputs):
             requests.update(unknown[: facts.unsure_ids.count(None)])
         self._inputs |= {str(name): [None] * number for name, number in requests.items()}
@@ -250,10 +255,11 @@ class Pipeline:
         if name in self._accepted:
             return name in self._outputs
         inputs = list(filter(None, self._inputs[name]))
-        return len({record.record for record in inputs}) > 1 or (
-            0 < len(self._outputs.get(name, ())) < len(inputs)
-            and len({record.send.stamps[record.place] for record in inputs}) > 1
-        )
+        if len({record.record for record in inputs}) > 1:
+            return True
+        lacks_some_outputs = 0 < len(self._outputs.get(name, ())) < len(inputs)
+        # Copies of one write have the same timestamp.
+        return lacks_some_outputs and len({record.send.stamps[record.place] for record in inputs}) > 1
 
     def findings(self) -> Iterator[Finding]:
         """Yield the skipped, aborted, repeated and reordered inputs. Call it before reading `gaps`."""
@@ -440,6 +446,7 @@ class Pipeline:
             return missing
         if idle_us < _IDLE_US or progress.gaps:
             return []
+        # The relay is idle, but still has time. Only the rows before the last one that it has sent count as dropped.
         places = {name: place for place, name in enumerate(self._inputs)}
         last = max((places[name] for name in self._outputs if name in places), default=0)
         return [name for name in missing if places[name] < last]

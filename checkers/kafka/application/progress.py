@@ -1,5 +1,9 @@
 """Checks that an application goes on after the faults.
 
+A *send* is one batch in a Produce request. Its `owner` is the application's instance, and its `life` counts the earlier
+stops of that instance. A *gap* is a reason for UNKNOWN. Of the run's `facts`, `was_stopped` means that Fencepost ended
+the application, `must_catch_up` is `--until-caught-up`, and `has_failed` is an exit with an error.
+
 *ConsumerProgress.* Example: a consumer leaves its loop at the first failed delivery, and its process stays alive. Its
 group has committed 9 of 100 records. If that lasts for the time limit, the run is INVALID. If the run ends earlier, it
 is UNKNOWN. A test that reads a few records after the fault and then ends is VALID, with a note.
@@ -115,7 +119,8 @@ class Progress:
 
     def _check_loops(self) -> None:
         output = LateOutput(self.reader, self.standings, self.healed_us, self.now_us)
-        self.has_late_output, self.loops = bool(output.batches), output.loops()
+        self.has_late_output = bool(output.batches)
+        self.loops = output.loops()
         for loop in self.loops:
             if loop.is_endless(self.limit_us, is_users_limit=self.reader.facts.recover_within_us is not None):
                 self.stalls.append((OUTPUT_ENDS, loop.damage))
@@ -316,6 +321,7 @@ class Progress:
         return sorted(sends, key=lambda send: send.number)
 
     def _check_producers(self, instance: int) -> None:
+        """Report an instance whose writes to a topic keep failing, or else check its unfinished write."""
         sends = [
             send for send in self._sends_of(instance) if send.answer is None or send.answer.error not in _FINAL_ERRORS
         ]
@@ -341,7 +347,8 @@ class Progress:
     def _check_unfinished(self, send: Send, sends: list[Send]) -> None:
         """Check a producer that has had no success since it began a write or left a transaction open."""
         what = "left a transaction open" if send.is_acknowledged else f"got no acknowledgement from {send.sent.key}"
-        since_us, facts = max(self.healed_us, send.sent.time_us), self.reader.facts
+        since_us = max(self.healed_us, send.sent.time_us)
+        facts = self.reader.facts
         attempts = sum(one.sent.time_us > self.healed_us for one in sends if one.number >= send.number)
         has_succeeded = any(one.promise is not None and one.promise.time_us > self.healed_us for one in sends)
         if self.now_us - since_us >= self.limit_us:

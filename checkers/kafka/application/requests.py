@@ -168,6 +168,7 @@ class ApplicationReader(Reader):
 
     @handles()
     def _on_unhealthy(self, event: ev.AppClusterUnhealthy) -> None:
+        """Extend the last fault for as long as a real cluster has not recovered from it."""
         if last := next(reversed(self.faults.values()), None):
             last.held_us = max(last.held_us, event.time_us + _NEXT_POLL_US)
 
@@ -180,9 +181,8 @@ class ApplicationReader(Reader):
     @handles()
     def _on_expiry(self, event: ev.LogStart) -> None:
         deletions = self._partition(event.key).deletions
-        if event.why in ("time", "size") and all(
-            event.log_start_offset > one.log_start_offset for one in deletions[-1:]
-        ):
+        is_highest = not deletions or event.log_start_offset > deletions[-1].log_start_offset
+        if event.why in ("time", "size") and is_highest:
             deletions.append(event)
 
     @handles()
@@ -226,7 +226,10 @@ class ApplicationReader(Reader):
             return
         match event:
             case ev.AppFetch() | ev.AppWait():
-                offsets = range(event.offset, event.batches[-1][2] if isinstance(event, ev.AppFetch) else event.offset)
+                end_offset = event.offset  # `AppWait` is a fetch that got no records
+                if isinstance(event, ev.AppFetch):
+                    _, _, end_offset = event.batches[-1]
+                offsets = range(event.offset, end_offset)
                 read = Read(
                     asked=event,
                     answer=event,
@@ -317,7 +320,8 @@ class ApplicationReader(Reader):
     @handles()
     def _on_end(self, event: ev.AppEndTransaction) -> None:
         """A commit that was not acknowledged stays pending, because the client may repeat it."""
-        producer, commits = tuple(event.producer), event.commit
+        producer = tuple(event.producer)
+        commits = event.commit
         if event.type in (OK, FAIL):
             self.open_transactions.pop(event.instance, None)
         if event.type == INVOKE and commits:
@@ -335,7 +339,9 @@ class ApplicationReader(Reader):
 
     @handles()
     def _on_records(self, event: ev.AppRecords) -> None:
-        send, records = self._sends[event.batch], list(event.bodies or event.hashes)
+        """Fill in the hashes of a batch's records, which are recorded later than its request."""
+        send = self._sends[event.batch]
+        records = list(event.bodies or event.hashes)
         if isinstance(send.records, list):  # a log that was recorded before a deletion shares this list
             send.records[:] = records
         else:
@@ -346,7 +352,8 @@ class ApplicationReader(Reader):
 
     @handles()
     def _on_log(self, event: ev.AppLog) -> None:
-        partition, batches = self._partition(event.key), []
+        partition = self._partition(event.key)
+        batches = []
         for name, offset, state in event.batches:
             if (
                 state == "committed"
@@ -363,9 +370,9 @@ class ApplicationReader(Reader):
         partition.log = Log(
             batches,
             event,
-            "The log",
-            event.index,
-            event.start_offset,
+            source="The log",
+            began=event.index,
+            start_offset=event.start_offset,
             is_whole=True,
             compacted_below=event.end_offset if event.is_compacted else 0,
             next_offset=event.end_offset,

@@ -58,6 +58,7 @@ class Exits(BaseChecker):
         start = self.state.timeline.last(stop.index, ev.NodeStarted, node=stop.node)
         started_us = 0 if start is None else start.time_us
         self.compared(UNEXPLAINED_EXIT)
+        # An exit of the server's own is recorded as a shutdown, like one that Fencepost has asked for.
         if stop.how != "shutdown" or self._was_requested(stop, started_us):
             return
         code = "" if stop.exit_code is None else f" {_exit_words(stop.exit_code)}"
@@ -69,7 +70,10 @@ class Exits(BaseChecker):
             self.report(UNEXPLAINED_EXIT, f"Server {words}, and no fault explains that.{log_words(stop)}", stop)
 
     def _was_requested(self, stop: ev.NodeStopped, started_us: int) -> bool:
-        """Earlier releases recorded no exit code, so its absence does not prove a request."""
+        """Whether an upgrade or a fault has stopped the server on purpose.
+
+        Only an unrequested exit has an exit code. Earlier releases recorded none, so its absence proves no request.
+        """
         if stop.exit_code is not None:
             return False
         restart = self.state.timeline.last(stop.index, ev.UpgradeRestart, node=stop.node)
@@ -94,6 +98,7 @@ class Exits(BaseChecker):
         return None
 
     def _failed_start(self, start: ev.NodeStarted, stop: ev.NodeStopped) -> str | None:
+        """Return why a broker may have given up its start, or None. One that has answered a poll had started."""
         timeline, broker = self.state.timeline, stop.node
         has_served = any(seen.told_by == broker for seen in timeline.later(start.index, ev.LeaderSeen))
         if has_served or broker not in self.header.brokers:

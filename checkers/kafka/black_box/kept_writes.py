@@ -114,6 +114,7 @@ class KeptWrites(BaseChecker):
         if header.consumer_properties.get("enable.auto.commit") == "true":
             self.consumes = frozenset({*(self.consumes or ()), ev.Poll.F})
         self._open: dict[int, Event] = {}
+        #: Accounts for each acknowledged commit: it must be compared with a later read, or the verdict is UNKNOWN.
         self._balance = CommitBalance(header, state)
         self._writes: dict[Place, list[_Write]] = {}
         #: place -> (value, invocation, completion) of its last read
@@ -134,6 +135,7 @@ class KeptWrites(BaseChecker):
         answer = event if event.type == OK else None
         if isinstance(invocation, _Writing):
             self._note(_values_written(invocation), invocation, answer)
+            # An earlier attempt got no response, and is an indeterminate write of its own.
             if isinstance(answer, _Writing) and answer.may_act_later:
                 self._note(_values_written(invocation), invocation, None)
             if isinstance(invocation, ev.CommitOffsets) and isinstance(answer, ev.CommitOffsets):

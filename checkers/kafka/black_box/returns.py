@@ -1,5 +1,9 @@
 """Checks that every server of a real Kafka cluster is back after the faults.
 
+A server is back if its process runs, it answers Fencepost's metadata polls (`BrokerPolled`), and it is in the ISR of
+all its partitions. In a `LeaderSeen`, the broker `told_by` reports a partition's leader (`node`) and ISR. The *heal* is
+the event that ends the faults, except on the nodes `outside`. The recovery period follows, and lasts `quiet_us`.
+
 *ServerEventuallyReturns.* Example: broker 3 is stopped for an upgrade, and dies while it starts. The other two serve
 all clients.
 
@@ -57,7 +61,9 @@ class Returns(BaseChecker):
     consumes = frozenset({ev.Heal.F, ev.BrokerPolled.F, ev.LeaderSeen.F})  # through the timeline
 
     def finish(self) -> Result:
-        timeline, heal, end = self.state.timeline, self.state.faults.heal, self.state.faults.end
+        timeline = self.state.timeline
+        heal = self.state.faults.heal
+        end = self.state.faults.end
         if heal is None or end is None:
             return self.not_applicable()
         is_polled = ev.BrokerPolled.F in (self.header.observations or ())

@@ -5,6 +5,10 @@ at 120 s, and no write to orders-0 was acknowledged until 242 s.
 
 A service is checked only if requests to it kept failing for the whole recovery period, and not because of rights or
 settings.
+
+The *heal* is the event that ends the faults. `SERVICES` maps the name of an operation (`f`), such as `produce`, to its
+rule and its words for a message. An operation must succeed once for each key, or only once if it is `about` the
+cluster.
 """
 
 from types import MappingProxyType
@@ -52,7 +56,8 @@ class Services(BaseChecker):
         elif self._heal is not None and event.type != INVOKE:
             # A partition below its minimum ISR still accepts acks=1, which says nothing about acks=all.
             acks = event.acks if isinstance(event, ev.Produce) else ev.ACKS_ALL
-            about = (event.f, event.key or "" if SERVICES[event.f].about != "cluster" else "", acks)
+            key = None if SERVICES[event.f].about == "cluster" else event.key
+            about = (event.f, key or "", acks)
             if event.type == OK:
                 self._refused[about] = None
             elif self._refused.setdefault(about, event) is not None:
@@ -71,6 +76,7 @@ class Services(BaseChecker):
                 f"faults had ended, to {seconds(last.time_us)}. The last attempt ended with {last.error}"
             )
             if any(self._lacking.values()) or not is_recovery_checked(self.header):
+                # A topic is missing, or the run does not demand recovery. So this is a reason for UNKNOWN only.
                 self.gap(words)
             else:
                 self.report(service.rule, words, last, (self._heal.index,), key=last.key)

@@ -1,6 +1,9 @@
 """Reports where a real cluster stood still although no fault was active.
 
 Kafka promises no response time, and a busy machine stalls too. So a stall is a note, not a violation.
+
+Failed attempts in a row, or one slow attempt, form a stall. At the end, the times of the faults are cut out of each
+stall, and the longest remainders are noted. A refusal because of ACLs or settings counts as being served.
 """
 
 from collections import defaultdict

@@ -8,6 +8,9 @@ of one role.
 A finding is a violation only if it must be the library's fault. If the driver broke the line protocol or has wrong
 settings, or if the cluster itself lost records, the result is a *gap* instead: a reason for UNKNOWN. So is a guarantee
 for which nothing was compared, except in a *case*, which is a short run with one chosen fault.
+
+`Reports` has the printed lines, and as `wire` the requests, logs and faults that the cluster saw. A `Damage` is a
+finding with the party to blame. Each role has a *claim*, to which `turn_to` directs the counts and gaps that follow.
 """
 
 from collections.abc import Iterator
@@ -117,7 +120,7 @@ class ClientLibrary(BaseChecker):
         for topic in TOPICS:
             partitions = wire.of_topics([topic])
             logs = [(each, each.log) for each in partitions if each.log is not None]
-            found = [(DUPLICATE_SEND, one) for one in find_duplicates(logs, wire, False).damage]
+            found = [(DUPLICATE_SEND, one) for one in find_duplicates(logs, wire, counts_restarts=False).damage]
             found += [
                 (LOST_SEND, one) for each in partitions for one in explain_losses(each, find_losses(each).lost, wire)
             ]
@@ -130,7 +133,8 @@ class ClientLibrary(BaseChecker):
 
     def _has_kept_the_protocol(self, role: Role) -> bool:
         """Record the driver's faults as gaps. What it has said before a crash can still be compared."""
-        numbers, is_sound = self._facts.instances(role), True
+        numbers = self._facts.instances(role)
+        is_sound = True
         for number in numbers:
             instance, who = self._reports.instances[number], f"the driver (instance {number}, the {role})"
             if instance.nonsense is not None:
@@ -197,6 +201,11 @@ class ClientLibrary(BaseChecker):
             del comparison.compared[rule]
 
     def _check_progress(self, role: Role) -> None:
+        """Check that the role went on in the last period without faults, and in the last with one broker down.
+
+        In a period, every partition has a leader and enough replicas. A `Standing` has what the role had not done by
+        its end (`waits`). Its `stall` is a wait that has reached the time limit.
+        """
         found = periods(self._reports, self._facts.serving, self._facts.checked_us)
         last = {(RECOVERS if one.outage is None else FAILS_OVER)[role]: one for one in found}
         first_fault_us = min((one.event.time_us for one in self._reports.wire.faults.values()), default=NEVER)
@@ -212,7 +221,9 @@ class ClientLibrary(BaseChecker):
                 )
 
     def _on_stall(self, rule: Rule, standing: Standing, stall: Wait) -> None:
-        period, wire = standing.period, self._reports.wire
+        """Report a stall as a violation, or as a gap if the machine, the driver or another role may be its cause."""
+        period = standing.period
+        wire = self._reports.wire
         what = (
             f"The {standing.role} did not go on {_when(period)}: {stall.what} in "
             f"{rough_duration(period.end_us - stall.since_us)}"

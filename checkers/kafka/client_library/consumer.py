@@ -58,7 +58,8 @@ class _Partition:
     """The committed records of one partition, and what has gone wrong with them."""
 
     def __init__(self, reports: Reports, key: str) -> None:
-        self.key, self._partition = key, reports.partition(key)
+        self.key = key
+        self._partition = reports.partition(key)
         self._records: dict[int, Identity] = {stored.offset: identity for stored, identity in reports.committed(key)}
         starts = [deletion.log_start_offset for deletion in self._partition.deletions]
         #: A consumer may not have got the records below it.
@@ -68,8 +69,12 @@ class _Partition:
         self.damage: dict[Rule, list[Damage]] = {}
 
     def follow(self, instance: Instance) -> int:
-        """Check the records that one instance has returned. Return their number."""
-        position, number = _Position(), 0
+        """Check the records that one instance has returned. Return their number.
+
+        `instance.reading` has, in order, its process starts, records, rebalances, commits and OffsetFetch responses.
+        """
+        position = _Position()
+        number = 0
         for event in instance.reading:
             if isinstance(event, DriverStart):
                 position.last = None
@@ -98,10 +103,12 @@ class _Partition:
             self._add(rules.SKIPPED, words, after, *commits[:1], symptom="never-returned")
 
     def _first_from(self, offset: int) -> int | None:
+        """Return the offset of the first committed record at or above this one."""
         place = bisect_left(self._offsets, offset)
         return self._offsets[place] if place < len(self._offsets) else None
 
     def _is_committed(self, record: DriverRecord) -> bool:
+        """Whether the log has this record at its offset. Note it as returned if so, and add a finding if not."""
         found = self._records.get(record.offset)
         if found == (record.id, record.content):
             self._returned.setdefault(record.offset, record)
@@ -112,6 +119,7 @@ class _Partition:
         return False
 
     def _check_step(self, position: _Position, record: DriverRecord) -> None:
+        """Add a finding unless the record is the next one, or is at an offset at which the consumer may start."""
         last, told = position.last, position.told
         if last is not None and record.offset == self._first_from(last.offset + 1):
             return
@@ -153,7 +161,8 @@ class _Partition:
 
 def compare_consumers(reports: Reports) -> Comparison:
     """Check the records that the consumers have returned, and their commits."""
-    result, instances = Comparison(), reports.of_role(Role.CONSUMER)
+    result = Comparison()
+    instances = reports.of_role(Role.CONSUMER)
     for key in _KEYS:
         if reports.partition(key).sends and reports.partition(key).log is None:
             result.gaps.append(f"{key} has no leader at the end, so its records were not checked")

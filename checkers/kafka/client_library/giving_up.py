@@ -25,11 +25,13 @@ _SHELL_OFFSET = 128
 
 def abort_of(reports: Reports, instance: Instance) -> Damage | None:
     """Return the crash of a driver if it is the library's: that was at work, and in a call or under a fault."""
+    # A driver that never sent a request may just be broken, except in a short run with one chosen error (a case).
     if instance.crash is None or not (instance.has_requests or reports.facts.is_case):
         return None
-    crash, methods = instance.crash
+    crash, methods = instance.crash  # the exit, and the library's methods that had not returned
     name = _ABORTS.get(-crash.code if crash.code < 0 else crash.code - _SHELL_OFFSET)
-    if name is None or not (methods or any(one.event.index < crash.index for one in reports.wire.faults.values())):
+    is_after_fault = any(one.event.index < crash.index for one in reports.wire.faults.values())
+    if name is None or not (methods or is_after_fault):
         return None
     where = f" in {methods[-1]}" if methods else ""
     what = f"At {seconds(crash.time_us)} the {instance.role} aborted with {name}{where}"
@@ -65,7 +67,11 @@ def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
 
 
 def _fatal_error(reports: Reports, instance: Instance, since: int) -> DriverError | DriverSendResult | None:
-    """Without group metadata, a pipeline exits after a rebalance. So its exit counts only after another error."""
+    """Return the first failed send or fatal error from the event with the index `since` on.
+
+    If the library cannot pass group metadata to a transaction, the pipeline's driver itself gives up after a rebalance.
+    Its fatal error then counts only if another error came before it.
+    """
     may_be_own = instance.role is Role.PIPELINE and Feature.GROUP_METADATA in reports.facts.unsupported
     has_cause = not may_be_own
     for error in instance.errors:

@@ -1,4 +1,10 @@
-"""Finds the known bug behind a finding about a library. The bugs name the rules that they break in an application."""
+"""Finds the known bug of a client library that explains a finding (`Damage`) in a test of that library.
+
+During the run, the harness notes each known bug whose signs it sees in the requests, as a `Suspect` in
+`reports.wire.facts`. A suspect names the topics or groups that it has affected, and the rules that it breaks in a
+user's application. A library test has other rules, so this module translates its finding, and `bug_behind` then looks
+for a suspect that fits. Example: a lost send to produced-0 is looked up as a lost write of the topic `produced`.
+"""
 
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import rules as application
@@ -22,11 +28,16 @@ def bug_of_write(reports: Reports, rule: Rule, mistake: Damage) -> Suspect | Non
 
 
 def bug_of_stall(reports: Reports, standing: Standing, damage: Damage) -> Suspect | None:
-    """Return the bug that explains all that a role has left to do, or None."""
+    """Return the bug that explains all that a role has left to do, or None.
+
+    The role is the test's producer, consumer or transactional pipeline. Each of its `waits` is either a call that has
+    not returned (it has an `instance`), or work that is left in a partition (`key`).
+    """
     has_open_call = any(one.instance for one in standing.waits)
     if standing.role is Role.CONSUMER and has_open_call:
         return None  # the known bugs of consumers let their calls return
     is_writing = standing.role is Role.PRODUCER or has_open_call
     rule = application.PRODUCER_PROGRESS if is_writing else application.CONSUMER_PROGRESS
     stalled = damage._replace(stalled=[one.key for one in standing.waits if one.key])
+    # The subject is the role's consumer group. The producer has none, so its subject is its topic.
     return bug_behind(reports.wire.facts, rule, stalled, [GROUPS.get(standing.role, PRODUCED)])

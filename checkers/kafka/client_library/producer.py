@@ -1,7 +1,16 @@
-"""Compares the results of a producer's sends with the log.
+"""Checks a client library's producer: each send that succeeded is in the log, at its offset, once and in order.
 
-Each call of `send` becomes a `Send`, and its result the promise. The checks of `guarantees` do the rest. They see none
-of the library's retries, so whatever these have done to the log counts against the one call.
+The library runs in a *driver*, a small program that writes the topic `PRODUCED`. It prints each call of `send`
+(`DriverSend`) and its result (`DriverSendResult`, whose `message` is the error, if any). `reports` has these lines, and
+also what the cluster saw (`reports.wire`): the Produce requests and the final logs.
+
+The general checks for lost, duplicate and reordered records compare a partition's `Send` objects with its log. Usually
+a `Send` is one Produce request. Here each call becomes one, and each record of the log is matched with its call by its
+`Identity`, the hashes of its key and value. So the checks do not see the library's retries. Example: one call leads to
+two requests, and both are appended. That is one `Send` with two copies in the log, and so a duplicate.
+
+A `Damage` is a finding, with its message and the events that show it. A *gap* says why something could not be checked,
+and makes the verdict UNKNOWN.
 """
 
 from collections.abc import Iterator, Sequence
@@ -23,62 +32,72 @@ from fencepost.histories.vocabulary import DriverSend, DriverSendResult
 
 def as_the_caller_sees(reports: Reports, key: str, sends: dict[Identity, Send]) -> Partition:
     """Return a partition whose sends are the caller's, each with one record, and whose log has these records."""
-    log = reports.partition(key).log
+    as_the_cluster_sees = reports.partition(key)
+    log = as_the_cluster_sees.log
+    if log is None and sends and not as_the_cluster_sees.sends:
+        # No request has reached the partition, so no log is recorded. It is empty, and each successful send is lost.
+        first_call = next(iter(sends.values())).sent
+        log = Log(batches=(), event=first_call, source="The log", is_whole=True)
     if log is None:
-        # Without a Produce request, no log is recorded.
-        is_unwritten = not reports.partition(key).sends and sends
-        log = Log((), next(iter(sends.values())).sent, "The log", is_whole=True) if is_unwritten else None
-    if log is not None:
-        batches = [
-            Batch(stored.offset, ["of another send"] if send is None else send.records, send)
-            for stored, identity in reports.committed(key)
-            for send in [sends.get(identity)]
-        ]
-        log = replace(log, batches=batches)
-    return Partition(key, sends=list(sends.values()), log=log, finals=[] if log is None else [log])
+        return Partition(key, sends=list(sends.values()))
+    batches = []
+    for stored, identity in reports.committed(key):
+        send = sends.get(identity)
+        batches.append(Batch(stored.offset, ["of another send"] if send is None else send.records, send))
+    log = replace(log, batches=batches)
+    # Losses are looked for in `finals`, the logs that must have every record whose send has succeeded.
+    return Partition(key, sends=list(sends.values()), log=log, finals=[log])
 
 
 def compare_producer(reports: Reports) -> Comparison:
     """Check that each successful send is in the log, at its offset, once and in order."""
-    result, partitions = Comparison(), list(_partitions(reports))
-    logs = [(each, each.log) for each in partitions if each.log is not None]
+    result = Comparison()
+    logs = [(each, each.log) for each in _partitions(reports) if each.log is not None]
     found: list[tuple[Rule, Damage | None]] = []
     for partition, log in logs:
         losses = find_losses(partition)
         result.gaps += [f"{partition.key}: {why}" for why in losses.unchecked]
-        result.compared.update(dict.fromkeys((rules.LOST_SEND, rules.DUPLICATE_SEND), len(losses.compared)))
-        result.compared[rules.SEND_ORDER] += len(losses.compared)
-        result.compared[rules.SEND_OFFSET] += sum(send.offset is not None for send in losses.compared)
+        checked_sends = losses.compared
+        for rule in (rules.LOST_SEND, rules.DUPLICATE_SEND, rules.SEND_ORDER):
+            result.compared[rule] += len(checked_sends)
+        result.compared[rules.SEND_OFFSET] += len([send for send in checked_sends if send.offset is not None])
         found.append((rules.LOST_SEND, _lost(partition, [one.send for one in losses.lost])))
         found.append((rules.SEND_OFFSET, _misplaced(partition, log)))
         found.append((rules.SEND_ORDER, find_reordered(partition, log, reports.wire)))
-        if strangers := sum(batch.send is None for batch in log.batches):
-            result.gaps.append(f"{partition.key} has {count(strangers, 'record')} of no producer_send")
-    found += [(rules.DUPLICATE_SEND, one) for one in find_duplicates(logs, reports.wire, False).damage]
+        if without_call := [batch for batch in log.batches if batch.send is None]:
+            result.gaps.append(f"{partition.key} has {count(len(without_call), 'record')} of no producer_send")
+    duplicates = find_duplicates(logs, reports.wire, counts_restarts=False)
+    found += [(rules.DUPLICATE_SEND, one) for one in duplicates.damage]
     result.findings = [(rule, _with_requests(reports, damage)) for rule, damage in found if damage is not None]
     return result
 
 
 def _partitions(reports: Reports) -> Iterator[Partition]:
+    """Yield each partition of the topic, with one `Send` for each call that the driver has printed."""
     sends: list[dict[Identity, Send]] = [{} for _ in partitions_of(PRODUCED)]
     for call in reports.sends.values():
         begin, end = call.begin, call.end
         assert isinstance(begin, DriverSend)
-        send = Send(begin, (begin.record,), begin.index, is_idempotent=True)
+        send = Send(sent=begin, records=(begin.record,), number=begin.index, is_idempotent=True)
         if isinstance(end, DriverSendResult):
             send.answer = end
             if end.message is None:
-                # A killed process may have a send on its way, but it has reported no success for that.
-                send.promise, send.offset, send.channel = end, end.offset, begin.instance
+                send.promise = end  # From this event on, the record must stay in the log.
+                send.offset = end.offset
+                # The sends of one channel must keep their order. Only successful ones get a channel, because the send
+                # of a killed process may still be on its way when the next process writes.
+                send.channel = begin.instance
         sends[begin.partition][begin.id, begin.content] = send
     for key, own in zip(partitions_of(PRODUCED), sends, strict=True):
         yield as_the_caller_sees(reports, key, own)
 
 
 def _lost(partition: Partition, lost: Sequence[Send]) -> Damage | None:
+    """Describe the sends that succeeded and are not in the log, if there are any."""
     if not lost:
         return None
-    first, log = lost[0], partition.log
+    first = lost[0]
+    log = partition.log
     assert first.promise is not None
     assert log is not None
     other = None if first.offset is None else log.batch_at(first.offset)
@@ -95,7 +114,10 @@ def _lost(partition: Partition, lost: Sequence[Send]) -> Damage | None:
 
 
 def _misplaced(partition: Partition, log: Log) -> Damage | None:
-    """A producer without idempotence may have written several copies, and may report any of them."""
+    """Describe the sends whose record is in the log, but not at the reported offset, if there are any.
+
+    A producer without idempotence may have written several copies, and may report any of them.
+    """
     wrong = [
         (batch.offset, send)
         for batch in log.batches
@@ -118,7 +140,7 @@ def _misplaced(partition: Partition, log: Log) -> Damage | None:
 
 
 def _with_requests(reports: Reports, damage: Damage) -> Damage:
-    """Add the Produce requests of the sends that are involved."""
+    """Add the Produce requests of the calls involved to the finding's evidence. `others` has indexes of events."""
     involved = {damage.event.index, *damage.others}
     begins = [call.begin for call in reports.sends.values() if call.begin.index in involved]
     requests = [

@@ -74,7 +74,9 @@ def periods(reports: Reports, serving: Sequence[tuple[int, bool]], now_us: int) 
 
     serving: pairs of a time, and whether every partition has had a leader and enough replicas from then on.
     """
-    wire, found = reports.wire, []
+    wire = reports.wire
+    found = []
+    # Cut the run at each change of `serving`, and at the start and end of each fault. Keep the pieces that qualify.
     windows = [(one, end_of(one, wire)) for one in wire.faults.values()]
     edges = {*(time_us for time_us, _ in serving), *(edge for one, end in windows for edge in (one.event.time_us, end))}
     for start_us, end_us in pairwise([*sorted(edge for edge in edges if edge < now_us), now_us]):
@@ -103,12 +105,15 @@ class Standing:
     """
 
     def __init__(self, reports: Reports, role: Role, period: Period) -> None:
-        self._reports, self.role, self.period = reports, role, period
+        self._reports = reports
+        self.role = role
+        self.period = period
         self.instances = reports.of_role(role)
         self.limit_us = limit_us(reports.wire)
         self.lacks_input = False
         self.waits = list(self._open_calls())
-        # Only a pipeline replaces its clients.
+        # A client may be useless after an injected error that is final, or that its library documents as fatal. Only a
+        # pipeline replaces such clients, and so must go on.
         must_work = role is Role.PIPELINE or not (reports.facts.has_final_error or reports.facts.is_documented)
         if must_work:
             self.waits += self._writes() if role is Role.PRODUCER else self._reads()

@@ -105,8 +105,9 @@ class Instance:
     nonsense: str | None = None
     crash: tuple[DriverExit, list[str]] | None = None
     has_requests: bool = False
+    #: A pipeline has announced its exit with a fatal error.
     may_exit: bool = False
-    #: By the method or by the record's key.
+    #: By (True, the record's key) for a send, and by (False, the method) for another call.
     open_calls: dict[tuple[bool, str], list[Call]] = field(default_factory=lambda: defaultdict(list))
 
     def end_process(self, event: Event) -> None:
@@ -167,7 +168,8 @@ class Reports:
         if isinstance(event, DriverLine):
             instance = self.instances[event.instance]
             why = self._why_misplaced(event, instance) or self._on_line(event, instance)
-            instance.nonsense = instance.nonsense or (why and f"at {seconds(event.time_us)} {why}")
+            if not instance.nonsense:
+                instance.nonsense = why and f"at {seconds(event.time_us)} {why}"
             return
         self.wire.feed(event)
         if isinstance(event, NodeStopped) and event.node in self.wire.facts.hosts:
@@ -199,7 +201,8 @@ class Reports:
                 instance.alive_us.append(line.time_us)
             case DriverExit():
                 methods = [name for is_send, name in instance.open_calls if not is_send]
-                instance.crash = instance.crash or (None if instance.may_exit else (line, methods))
+                if instance.crash is None and not instance.may_exit:
+                    instance.crash = line, methods
                 instance.end_process(line)
                 instance.may_exit = False
             case DriverError():

@@ -2,6 +2,10 @@
 
 The ledger is the checkers' shared record of every entry that a replica has written, and of which ones are committed.
 
+An entry is one record at one offset, written in one leader epoch. It `is_required` unless its loss is already recorded
+or expected; `withdraw` then counts the check as skipped. A `LeaderStart` has the log with which a leader began, and
+`follows` the entries that were written before that.
+
 *ConsistentRead.* A record that a poll or a final read returns was below a high watermark. So every later leader must
 have it at that offset, and no consumer may read another record there. Example: a poll returns "p1-7" at offset 9 of
 orders-0 from a replaced leader. A later poll returns "p2-4" at offset 9 of the same topic id.
@@ -99,6 +103,7 @@ class ConsistentRead(BaseChecker):
         return places[-1]
 
     def _note(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> None:
+        """Compare a read with the first read of its offset. If the entry is not committed yet, keep watching it."""
         first_reads = self._first_reads[partition.name]
         before = first_reads.get(entry.offset)
         if before is not None and before[0].record != entry.record:
@@ -126,11 +131,11 @@ class ConsistentRead(BaseChecker):
     @handles()
     def _leader_start(self, event: ev.LeaderStart) -> None:
         partition = self.state.ledger.of(event)
-        acknowledged_only = self._uncommitted_reads.get(partition.name)
+        uncommitted = self._uncommitted_reads.get(partition.name)
         newest = partition.newest
-        if not acknowledged_only or newest is None or newest.event is not event:
+        if not uncommitted or newest is None or newest.event is not event:
             return
-        remaining = [(entry, read) for entry, read in acknowledged_only if not partition.is_committed(entry)]
+        remaining = [(entry, read) for entry, read in uncommitted if not partition.is_committed(entry)]
         self._uncommitted_reads[partition.name] = remaining
         for entry, read in remaining:
             self._check(partition, newest, entry, read, event)
@@ -143,6 +148,7 @@ class ConsistentRead(BaseChecker):
         read: Event,
         event: Event,
     ) -> None:
+        """Report a leader that began without an entry which a client has read."""
         if start is None or not start.follows(entry):
             return
         held = start.entries[entry.offset].record if entry.offset < len(start.entries) else None

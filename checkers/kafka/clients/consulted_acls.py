@@ -134,11 +134,13 @@ class ConsultedAcls(BaseChecker):
 
     @handles(OK)
     def _check(self, event: Checked) -> None:
+        """Require a broker's decision since the invocation, for each permission that the request needs."""
         if isinstance(event, ev.Produce) and f"topic:{topic_of(event.key)}" not in self._acls:
             return  # The usual case.
         if event.f in self._unchecked or (isinstance(event, ev.Poll) and not event.records):
             return
-        invocation, principal = self._open[event.process], self._principals[event.process % len(self._principals)]
+        invocation = self._open[event.process]
+        principal = self._principals[event.process % len(self._principals)]
         for operation, resource_type, name in needed_permissions(invocation, event):
             resource = f"{resource_type}:{name}"
             acls = self._acls.get(resource)
@@ -165,7 +167,9 @@ class ConsultedAcls(BaseChecker):
 
     def _has_spread(self, created: _Created, request: Event) -> bool:
         """Whether every broker that can have served the request had the ACL when it began."""
-        header, timeline, spread_us = self.header, self.state.timeline, created.event.time_us + _SPREAD_US
+        header = self.header
+        timeline = self.state.timeline
+        spread_us = created.event.time_us + _SPREAD_US
         if spread_us <= min(self._first_fault_us, request.time_us):
             return True
         brokers = sorted({*header.brokers, *(state.node for state in timeline.all(ev.BrokerState))})
@@ -176,6 +180,7 @@ class ConsultedAcls(BaseChecker):
             return min(ends, default=-1) >= created.end
         if header.mode != ZK or created.event.key in self._unnotified:
             return False
+        # ZooKeeper mode: all servers must have been free of faults for as long as they may need to reconnect.
         settle_us = sum(header.recovery_us.get(name, 0) for name in ("connections", "quorum", "brokers"))
         needs = Needs((*brokers, *header.zookeepers), settle_us=settle_us, not_before_us=spread_us)
         return self.state.faults.ready_since(needs) <= request.time_us

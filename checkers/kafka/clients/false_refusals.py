@@ -1,5 +1,8 @@
 """NoFalseRefusal: a permanent refusal states a fact, and the fact must be true.
 
+The *heal* is the event that ends the faults, and `Recovered` follows when all servers work again. `state.has_lasted`
+says that a created topic still exists, and that nobody may be deleting it. `withdraw` counts a check as skipped.
+
 *NoFalseRefusal.* Other rules accept such an error as a normal response, so a server that refuses too much would pass.
 Example: a broker expects the wrong sequence number. It refuses every second batch, and the producer bumps its epoch and
 continues.
@@ -128,9 +131,8 @@ class FalseRefusals(BaseChecker):
     def _on_missing_topic(self, event: _OnMissingTopic) -> None:
         # An application's request can be malformed in ways that the history does not show.
         has_only_name = isinstance(event, ev.DeleteTopic | ev.DescribeConfig) and self.header.application is None
-        if event.error not in _NOT_FOR_MISSING_TOPICS and not (
-            has_only_name and f"{event.error}".startswith("INVALID_")
-        ):
+        is_name_refused = has_only_name and f"{event.error}".startswith("INVALID_")
+        if event.error not in _NOT_FOR_MISSING_TOPICS and not is_name_refused:
             return
         topic = topic_of(event.key) if isinstance(event, ev.ElectLeader | ev.Reassign) else event.key
         may_exist = topic in self._first_creations or any(
@@ -199,7 +201,7 @@ class FalseRefusals(BaseChecker):
             self._first_creations[event.key] = event if is_new else None
         elif event.type == OK:
             servers = self.header.servers
-            if self.state.faults.healthy_since(servers) == 0:
+            if self.state.faults.healthy_since(servers) == 0:  # no fault has hit a server yet
                 self._created_early.add(event.key)
             elif self._heal is None:
                 self._created_early.discard(event.key)
@@ -231,10 +233,13 @@ class FalseRefusals(BaseChecker):
 
     @handles()
     def _on_append(self, event: ev.LogAppend) -> None:
+        """Note a batch whose sequence the leader could not check: it never had, expired or skipped the producer."""
         if event.producer is None or event.is_of_transaction:
             return
-        producer_id, log = event.producer[0], self.state.ledger.of(event).replica(event.node)
-        earlier, place = self._batches.setdefault((event.key, producer_id), []), (event.node, event.key, producer_id)
+        producer_id = event.producer[0]
+        log = self.state.ledger.of(event).replica(event.node)
+        earlier = self._batches.setdefault((event.key, producer_id), [])
+        place = (event.node, event.key, producer_id)
         last = next(filter(log.holds, reversed(earlier)), None)
         if last is None or place in self._forgotten or self.state.started_over(event, last.offset):
             self._unchecked[event.records[0]] = event
@@ -246,7 +251,8 @@ class FalseRefusals(BaseChecker):
         process, key = event.process, event.key or ""
         writer = process % self._clients, key
         if event.type == INVOKE:
-            self._is_late[process], self._invoked[process] = self._has_recovered, event
+            self._is_late[process] = self._has_recovered
+            self._invoked[process] = event
         elif event.type == OK:
             if isinstance(event, ev.CreateTopic) and self._heal is None and self.state.has_lasted(event):
                 self._created[key] = event
@@ -277,6 +283,7 @@ class FalseRefusals(BaseChecker):
         return NO_CAUSE
 
     def _why_false(self, event: ev.KafkaOperation, key: str, is_late: bool) -> str | None:
+        """Return a clause that says why a refusal is false, or None. `is_late`: the request began after recovery."""
         topic, index = split_partition(key) if isinstance(event, _OnPartition) else (key, "0")
         if event.error in ("TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"):
             return None if self._may_be_denied(event, topic) else "although no ACL had denied that request"
@@ -306,7 +313,8 @@ class FalseRefusals(BaseChecker):
         since: Event = self._invoked[event.process]
         if event.error == "GROUP_AUTHORIZATION_FAILED":
             group = event.group if isinstance(event, ev.Poll) else name
-            resources, states = [f"group:{group}"], self.state.timeline.all(ev.ConsumerState, key=group)
+            resources = [f"group:{group}"]
+            states = self.state.timeline.all(ev.ConsumerState, key=group)
             # A consumer keeps this error until its next operation, and is closed by it.
             closed = {one.consumer for one in states if one.index > since.index and one.error == event.error}
             since = min([since, *(one for one in states if one.consumer in closed)])

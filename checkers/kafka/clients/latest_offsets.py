@@ -59,20 +59,25 @@ class LatestOffsets(BaseChecker):
 
     @handles(OK)
     def _check(self, event: ev.ListOffsets) -> None:
-        invoked, offset, epoch = self._invoked.pop(event.process), event.offset, event.leader_epoch
+        invoked = self._invoked.pop(event.process)
+        offset = event.offset
+        epoch = event.leader_epoch
         words = f"At {seconds(event.time_us)} the leader of {event.key} in epoch {epoch} listed offset {offset}"
         self.compared(RULE)
         shown = self._highest.get(event.key)
         highest = 0 if shown is None else shown.high_watermark
         if offset > highest:
             self.report(RULE, f"{words}, but no high watermark was above {highest}", event, against=shown)
+        # The lower bound. The ledger has the checkers' own record of a partition, once for each topic of that name.
         partitions = [partition for partition in self.state.ledger.partitions.values() if partition.key == event.key]
         if len(partitions) > 1 or is_read_committed(event):
             return
         for partition in partitions:
+            # A mark says that the leader of `epoch` had committed up to `end` by the event with the index `event`.
             marks = [one for one in partition.marks if one.event < invoked and one.epoch <= epoch and offset < one.end]
             if not marks:
                 continue
+            # The response is too low. The check counts as skipped if a leader has lost records or restarted since.
             if any(marks[-1].event < loss.start.event.index for loss in partition.losses()):
                 self.withdraw(RULE, LOST_WITH_LOG)
             elif any(start.resumed and marks[-1].event < start.event.index for start in partition.starts):

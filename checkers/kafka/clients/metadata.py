@@ -1,5 +1,9 @@
 """Checks that the clients' metadata writes are linearizable.
 
+Each committed record is matched with the write that caused it, which gives an `Operation(start, end, name, argument,
+result, process)`. A linearizability search then runs against two models: an append-only `Log`, in which the result is
+the record's position, and a `TopicName` for each name.
+
 *MetadataWritesLinearizable.* A write that starts after another one was acknowledged must be committed after it, and a
 name belongs to one topic at a time. Example: the creation of "orders" is acknowledged at 5.0 s. An `alter-config` that
 starts at 6.0 s is committed at a lower offset.
@@ -167,7 +171,8 @@ class ClientMetadata(BaseChecker):
         resolved = 0
         created_us: dict[str, int] = {}
         for record in records:
-            found, topic_id = self._interval(record), record.details[0]
+            found = self._interval(record)
+            topic_id = record.details[0]
             if found is None:
                 if record.f == "delete-topic" and topic_id in created_us:
                     # No client's request matches, but the name is free from now on.

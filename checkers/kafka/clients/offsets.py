@@ -1,5 +1,10 @@
 """Checks that offset commits and fetches are linearizable within one coordinator epoch.
 
+The events become operations, `Operation(start, end, name, argument, result, process)`, for a linearizability search.
+One without an end may take effect at any later time, or never. The model is a register: `join` begins a generation,
+`commit` takes (generation, offset), and `fetch` returns the offset. The check of offsets leaves out the generation, and
+the check of generations leaves out the offset.
+
 *CommittedOffsetLinearizable.* Example: in coordinator epoch 4, a commit of offset 7 of orders-0 is acknowledged. A
 fetch that starts afterwards returns 5 in the same epoch.
 
@@ -73,6 +78,7 @@ class CoordinatedOffset(ConsumerOffset):
     name: str = "coordinated-offset"
 
     def init(self) -> Any:
+        """Return (the last known generation, whether an unknown later one has replaced it, the offset)."""
         return 0, True, _NOT_YET_SEEN
 
     def step(self, state: Any, operation: Operation) -> Any:
@@ -127,6 +133,7 @@ class ClientOffsets(BaseChecker):
         self._tombstones: dict[tuple[str, int], list[ev.Tombstone]] = {}
         #: The events after which a consumer group may be a classic one, with other generations.
         self._conversions: dict[tuple[str, int], list[Event]] = {}
+        #: (partition of __consumer_offsets, coordinator epoch) -> how often it was loaded
         self._loads: dict[tuple[str, int], int] = {}
         self._partition_of: dict[str, str] = {}
         self._transactional: set[tuple[str, str]] = set()
@@ -242,7 +249,7 @@ class ClientOffsets(BaseChecker):
             for event in (*self._tombstones_of(group, epoch, None), *self._conversions.get((group, epoch), ()))
         ]
         for accepted in self._accepted.get((group, epoch), {}).values():
-            if accepted.observed.protocol is not None:
+            if accepted.observed.protocol is not None:  # a group of KIP-848, which has member epochs instead
                 continue
             call, until = accepted.call, accepted.ret or accepted.observed
             commit = accepted.observed.generation, NONE_COMMITTED

@@ -1,5 +1,8 @@
 """Compaction does not change what a reader of the whole log ends up with.
 
+The checkers' copy of a log keeps all its `entries`, and marks the compacted offsets as `absent`. So each offset that a
+compaction has `removed` can be compared with the whole log. A replay of that log gives its transactions.
+
 *CompactionKeepsLatest.* Example: broker 2 removes a group's offset 40 because offset 55 follows, but that commit is in
 a transaction which is then aborted. If broker 2 becomes the coordinator, the group has no offset.
 

@@ -1,5 +1,9 @@
 """MetadataMatchesRecords: what nodes keep of the metadata equals a replay of the committed records or znodes.
 
+A node reports its state in a `DerivedState` event, as *rows*: names with values, such as "topic/orders" with its id.
+`MetadataReplay` builds the same rows from the committed records, and lists each change of a row. `compare` reports the
+rows that differ. A *branch* is one line of the metadata log; there are several only if a quorum has lost its disks.
+
 *MetadataMatchesRecords.* Example: every image keeps the settings of a deleted topic, and a new topic of that name
 inherits them. `StateMachineDeterminism` misses that, because it compares nodes with each other.
 
@@ -121,6 +125,7 @@ class Images(RowChecker):
             self.compare(METADATA, event, event.rows, replays[0], source, is_on_one_branch=True)
 
     def _can_replay(self, next_offset: int) -> bool:
+        """Whether the replay has all records that an image at this offset can contain."""
         return min(next_offset, self._applied_end) <= self._replayed_end
 
 
@@ -201,8 +206,9 @@ class ZkCaches(RowChecker):
             since, until = claims[0].index, claims[-1].index
             changed.update(one.name for one in self._replay.changes if since < one.event.index < until)
         for name in self.state.metadata.partitions:  # A broker reads a topic's settings when it gets a role for it.
-            role = self.state.timeline.replicas(key_of(name)).now.get(report.node)
-            if not (role and role.role and role.start and role.start.time_us < report.time_us - GRACE_US):
+            replica = self.state.timeline.replicas(key_of(name)).now.get(report.node)
+            role_start = replica.start if replica and replica.role else None
+            if role_start is None or role_start.time_us >= report.time_us - GRACE_US:
                 changed.add(f"replicas/{name}")
         self._check(report, _NOTIFIED, changed)
 

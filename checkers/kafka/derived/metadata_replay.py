@@ -48,6 +48,8 @@ class MetadataReplay:
 
     def take(self, event: Event, view: MetadataView) -> None:
         """Apply the records of a `metadata-applied` that were new to the view."""
+        # The view has turned the records of brokers and partitions into new states. Interleave their rows with those of
+        # the other records, so that `self.changes` stays in the order of offsets.
         changes = view.changes.order if view.changes else ()
         updates = [(offset, name, value) for change in changes for offset, name, value in _rows_of_change(change)]
         merged = iter(updates)
@@ -56,7 +58,8 @@ class MetadataReplay:
             for name, value in self._rows_of_record(kind, fields).items():
                 self._set(offset, event, name, value)
             while update is not None and update[0] == offset:
-                self._set(offset, event, update[1], update[2])
+                _, name, value = update
+                self._set(offset, event, name, value)
                 update = next(merged, None)
 
     def at(self, next_offset: int) -> Rows:
@@ -96,7 +99,8 @@ class MetadataReplay:
             case "UserScramCredentialRecord" | "RemoveUserScramCredentialRecord":
                 return {f"config/user/{fields['name']}/{fields['mechanism']}": fields.get("salt")}
             case "AccessControlEntryRecord" | "RemoveAccessControlEntryRecord":
-                return {"/".join(["acl", *map(fields.__getitem__, _ACL_FIELDS)]): kind.startswith("Access") or None}
+                row = "/".join(["acl", *(fields[part] for part in _ACL_FIELDS)])
+                return {row: True if kind == "AccessControlEntryRecord" else None}
             case "OfflineReplicasRecord":
                 return {f"offline/{fields['broker_id']}": [list(replica) for replica in fields["replicas"]]}
             case "RegisterBrokerRecord" if fields["fenced"]:
@@ -130,7 +134,9 @@ def _rows_of_change(change: BrokerChange | PartitionChange) -> list[tuple[int, s
     """Return (offset, row, value or None) for a broker's or a partition's new state."""
     values: tuple[Any, ...] = (None, None, None)
     if isinstance(change, BrokerChange):
-        tables, key, broker = ("broker", "broker state"), str(change.broker), change.after
+        tables = ("broker", "broker state")
+        key = str(change.broker)
+        broker = change.after
         if broker is not None:
             values = (broker.broker_epoch, [broker.incarnation, broker.fenced, broker.in_controlled_shutdown])
         return [(change.offset, f"{table}/{key}", value) for table, value in zip(tables, values, strict=False)]

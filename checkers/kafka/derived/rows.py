@@ -1,4 +1,7 @@
-"""Compares the rows of a `derived-state` with the rows of its source.
+"""Checks that state which a node keeps in memory, such as an index or a cache, equals what it is derived from.
+
+A node reports such state in a `derived-state` event, as *rows*: names with values. `RowChecker` is the base class that
+compares them with the expected rows. `Indexes` checks the reports that bring those along, in their field `source`.
 
 An index that is updated step by step equals a scan of the data that it indexes.
 
@@ -102,6 +105,7 @@ class Indexes(RowChecker):
         self.compare(INDEX, event, event.rows, event.source, "a scan of its source")
         if not event.sessions:
             return
-        closed = [one for one in event.sessions if self._closed.get(one, event.offset + 1) <= event.offset]
+        last_zxid = event.offset  # the last transaction that the server has applied
+        closed = [one for one in event.sessions if one in self._closed and self._closed[one] <= last_zxid]
         rows = {f"session/{session}": "open" for session in closed}
         self.compare(INDEX, event, rows, {}, "the transactions that it has applied")

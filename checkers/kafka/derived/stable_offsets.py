@@ -1,5 +1,9 @@
 """A replica's last stable offset, open transactions and aborted index follow from its log and its high watermark.
 
+The checker replays the replica's log to find its transactions, and compares them with the replica's reports of its own
+state (`DerivedState`) and with its responses at read_committed (`StableRead`). A transaction is *unstable* until its
+marker is below the high watermark. `first_kept` is the first of its `offsets` that compaction has left.
+
 *LsoIsRight.* Example: broker 2 truncates the ABORT marker of producer 7, but does not open that transaction again. As
 leader it then serves the records of producer 7 to read_committed consumers, and does not list them as aborted.
 
@@ -117,6 +121,7 @@ class StableOffsets(BaseChecker):
                 break
             left.remove(found)
         else:
+            # Each reported entry fits. A transaction may be left out only if none of its records is left in the range.
             if all(each.first_kept(log) >= end_offset for each in left):
                 return
         producers = {producer_id for producer_id, *_ in reported} | {each.producer_id for each in expected}

@@ -117,6 +117,7 @@ class ClassicRequests(ExchangeChecker):
 
     @handles()
     def _on_end_of_group(self, event: ev.ConsumerGroupChanged | ev.OffsetDeleted) -> None:
+        """Forget a group that is converted to the consumer protocol, or deleted (a tombstone `of` no partition)."""
         if isinstance(event, ev.ConsumerGroupChanged) or (event.of is None and event.error is None):
             self._groups.pop((event.node, event.key), None)
 
@@ -133,7 +134,8 @@ class ClassicRequests(ExchangeChecker):
 
     @handles()
     def _on_generation(self, event: ev.GroupGeneration) -> None:
-        before, home = self._groups.get((event.node, event.key)), self.state.metadata.home(OFFSETS_TOPIC, event.key)
+        before = self._groups.get((event.node, event.key))
+        home = self.state.metadata.home(OFFSETS_TOPIC, event.key)
         self._groups[event.node, event.key] = _Group(
             event,
             home,
@@ -189,7 +191,8 @@ class ClassicRequests(ExchangeChecker):
     @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
         request: ev.GroupRequest = self.state.exchanges.answered
-        api, group = request.api, self._groups.get((response.node, response.key))
+        api = request.api
+        group = self._groups.get((response.node, response.key))
         if api == "join" and response.error is None:
             self._instances[response.member] = request.instance
         if group is None or api == "consumer-heartbeat":
@@ -200,6 +203,7 @@ class ClassicRequests(ExchangeChecker):
         if is_stored := _has_waited_for_write(group, request, response):
             group.storing.remove(request.instance)
         self.compared(TRUE_RESPONSE)
+        # Only an immediate refusal is checked, because the group may have changed while a request waited.
         if response.error in _FENCING_ERRORS and self.state.exchanges.handled_at(ev.GroupRequest, response) is request:
             self._check_refusal(group, request, response)
         elif is_stored and request.member == response.member and request.member in group.members:
@@ -230,7 +234,9 @@ class ClassicRequests(ExchangeChecker):
 
     @handles()
     def _check_unused(self, event: ev.Tombstone) -> None:
-        group, is_expiry = self._groups.get((event.node, event.key)), isinstance(event, ev.OffsetExpired)
+        """Check that a tombstone does not remove an offset that is in use. `event.of` is the offset's partition."""
+        group = self._groups.get((event.node, event.key))
+        is_expiry = isinstance(event, ev.OffsetExpired)
         if group is None or event.of is None or event.error is not None or not (group.members or group.has_join):
             return
         self.compared(IN_USE)

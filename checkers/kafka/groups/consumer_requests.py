@@ -67,6 +67,10 @@ class ConsumerRequests(ExchangeChecker):
 
     @handles()
     def _on_changed(self, group: _Group) -> None:
+        """Store the snapshot, link it to the open request whose handler caused it, and check the change.
+
+        `is_dropped` means that it is no longer a group of the consumer protocol: it was deleted or downgraded.
+        """
         before = self._groups.pop((group.node, group.key), None)
         request = self.state.exchanges.handled_at(ev.GroupRequest, group)
         if not group.is_dropped:
@@ -115,7 +119,8 @@ class ConsumerRequests(ExchangeChecker):
         request: ev.GroupRequest = self.state.exchanges.answered
         if (around := self._around.pop(request.index, None)) is None:
             return
-        (before, after), name = around, response.member or request.member
+        before, after = around
+        name = response.member or request.member
         self.compared(TRUE_RESPONSE)
         if response.error is not None:
             self._check_refusal(after, request, response)
@@ -148,7 +153,9 @@ class ConsumerRequests(ExchangeChecker):
         self, before: _Group | None, after: _Group, name: str, request: ev.GroupRequest, response: ev.GroupResponse
     ) -> str | None:
         """Return a clause that says what is wrong with a response without an error."""
-        api, epoch, member = request.api, request.generation, after.members.get(name)
+        api = request.api
+        epoch = request.generation
+        member = after.members.get(name)
         if api in ("commit", "txn-commit"):
             return None
         if (

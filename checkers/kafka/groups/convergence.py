@@ -209,6 +209,7 @@ class Convergence(ConsumerChecker):
 
     @handles()
     def _on_coordinator(self, event: ev.ConsumerGroupChanged | ev.GroupGeneration | ev.GroupMemberRemoved) -> None:
+        """Follow the group's protocol and membership at its newest coordinator."""
         group = self._groups.setdefault(event.key, _Group(event))
         if event.coordinator_epoch < group.coordinator_epoch:
             return
@@ -341,12 +342,15 @@ class Convergence(ConsumerChecker):
     def _is_noticed(self, partition: str, group: _Group, consumers: list[Consumer], now_us: int) -> bool:
         """Return whether the group must know the partition. A coordinator looks for it in the consumer protocol."""
         topic, index = split_partition(partition)
+        # The successor of a static member only inherits its partitions.
         if group.is_replaced and (
             partition not in group.assigned or any(one.state and topic not in one.state.topics for one in consumers)
         ):
             return False
+        # A classic leader knows the original partitions, and learns of added ones when its metadata expires.
         if group.unled_since_us is None:
             return int(index) < self._fewest[topic] or now_us - self._topic_changed_us[topic] > self._metadata_age_us
+        # Without a leader, it must be older than the last snapshot, unless a member uses the consumer protocol.
         return self._created_us[partition] + self._bound_us < group.unled_since_us or any(
             one.state and one.state.protocol == "consumer" for one in consumers
         )

@@ -3,6 +3,11 @@
 Each `consumer-group-changed` has the whole group. It is checked alone, and against the one before it from the same
 coordinator. `ReplayEqualsMemory` and `DecidedBeforeUsed` carry these rules across a failover.
 
+That event is the *snapshot*. For each member it has the epoch, and the `target`, `assigned` and `revoking` partitions.
+`held` is the coordinator's index from a partition to its holder. `is_dropped` means that the group was deleted or
+downgraded to the classic protocol. A group is *torn* if compaction and a loss have together left only some of its
+records; that is the cause given with a finding about it.
+
 *ValidPartitionEpoch.* Example: m1 is revoking orders-0 when a new target returns it. The index then loses the
 partition, so the coordinator could give it to m2 as well (KAFKA-16147).
 
@@ -143,9 +148,9 @@ class ConsumerGroupStates(BaseChecker):
         self.compared(STABLE_STATE)
         for name, member in group.members.items():
             is_reconciled = member["state"] == "STABLE" and member["epoch"] == group.group_epoch
-            if (is_reconciled or group.state == "Stable") and (
-                not is_reconciled or member["revoking"] or sorted(member["assigned"]) != sorted(member["target"])
-            ):
+            if not is_reconciled and group.state != "Stable":
+                continue
+            if not is_reconciled or member["revoking"] or sorted(member["assigned"]) != sorted(member["target"]):
                 self._report_state(
                     STABLE_STATE,
                     f"{_subject(group)} counts member {name} as reconciled. But it is {member['state']} in "
@@ -183,6 +188,7 @@ class ConsumerGroupStates(BaseChecker):
     def _check_epochs(self, group: ev.ConsumerGroupChanged, before: ev.ConsumerGroupChanged | None) -> None:
         self.compared(MONOTONE)
         before = before or group
+        # name -> (its former value, its value now, the highest that it may have)
         epochs = {
             "the group epoch": (before.group_epoch, group.group_epoch, group.group_epoch),
             "the assignment epoch": (before.assignment_epoch, group.assignment_epoch, group.group_epoch),
@@ -225,6 +231,7 @@ class ConsumerGroupStates(BaseChecker):
 
     @handles()
     def _check_committed(self, event: ev.MemberEpochSent) -> None:
+        """Check that a member learns of an epoch only after the coordinator's log has committed it."""
         self.compared(DECIDED)
         log = self.state.ledger.named.get(event.partition)
         entry = entry_at(log, event.node, event.end_offset - 1)
@@ -365,6 +372,7 @@ def is_entitled(
     member = group.members.get(name)
     if member is None or instance not in (None, member["instance"]):
         return False
+    # A negative epoch is a leave. The previous epoch is accepted if the member owns nothing beyond its assignment.
     if epoch < 0 or epoch == member["epoch"]:
         return True
     return (

@@ -2,6 +2,10 @@
 
 Example: an administrator sets the offset of orders-0 to 7. The group may then skip the records below 7, and an owner
 that got the partition before that commit had ended may hand over another offset. Nothing else is tolerated.
+
+The check of skipped and repeated records asks here before it reports one. A returned `Reason` makes it count the check
+as skipped. The moves are commits without a member id, commits in transactions, and the deletion of a topic. Moments are
+indexes of events, and `NOW` is above every index and offset.
 """
 
 from collections import defaultdict

@@ -35,7 +35,8 @@ from fencepost.histories.header import Header
 SILENT = timed_rule("SilentMemberRemoved", "A healthy coordinator removes a member that is silent for a whole session.")
 
 #: The time for messages and disks; and for a busy coordinator to learn of a new leader epoch.
-_MARGIN_US, _ELECTION_US = 300_000, 1_100_000
+_MARGIN_US = 300_000
+_ELECTION_US = 1_100_000
 #: (group, member id)
 _Member = tuple[str, str]
 
@@ -123,8 +124,13 @@ class Sessions(ExchangeChecker, DeadlineChecker):
                 self._set_members(event, group, ())
 
     def _needs(self, member: str, clock: Clock) -> Iterator[Needs]:
-        """A member that waits for a response is not silent, and a removal needs a log that can be written."""
-        node, home = clock.node, self.state.metadata.home(OFFSETS_TOPIC, clock.key)
+        """A member that waits for a response is not silent, and a removal needs a log that can be written.
+
+        Yield nothing if the deadline does not apply now. Otherwise the coordinator must be healthy, and its time counts
+        only from a while after its last change of role or ISR, and from the repair of its log directory.
+        """
+        node = clock.node
+        home = self.state.metadata.home(OFFSETS_TOPIC, clock.key)
         kinds = ev.LeaderStart, ev.IsrChanged, ev.FollowerStart, ev.ReplicaStopped
         role = self.state.timeline.last(NOW, *kinds, node=node, key=home)
         is_waiting = any(
@@ -146,9 +152,8 @@ class Sessions(ExchangeChecker, DeadlineChecker):
             event, event.key, self._members.get((event.node, event.key), set()) - {event.member}, renews=False
         )
         self.compared(FOLLOWS)
-        if event.why in ("left", "replaced") and not _asks_for(
-            self.state.exchanges.handled_at(ev.GroupRequest, event), event
-        ):
+        request = self.state.exchanges.handled_at(ev.GroupRequest, event)  # None if a timer has removed the member
+        if event.why in ("left", "replaced") and not _asks_for(request, event):
             did = f"removed member {event.member} ({event.why}), but no request had asked for that"
             self.report_coordinator(FOLLOWS, did, event)
 

@@ -2,6 +2,12 @@
 
 Example: compaction removes `billing#group=e3` because `billing#group=e4` follows, and an unclean election then loses
 the latter. The next coordinator loads a group without an epoch, whose members are in epoch 3. Kafka serves it.
+
+The checker of group states asks here for the cause of a wrong state, and tolerates it if the loss was expected.
+
+The checkers' copy of a log keeps all its `entries`, and marks the compacted offsets as `absent`. Compaction never
+removes a key's last value, so an absent last value shows a tear. A tear or a repair is stored with the log's last entry
+at that time, and applies to a log that still `holds` this entry.
 """
 
 from dataclasses import dataclass, field
@@ -41,36 +47,38 @@ class TornGroups:
         log = None if partition is None else partition.replicas.get(event.node)
         if partition is None or log is None or not log.absent or not partition.losses():
             return
-        known = [tear.removed for tear in self._held(event.key, log)]
-        for key, entry in {one.record.partition("=")[0]: one for one in log.entries}.items():
-            is_removed = entry.offset in log.absent and not entry.record.endswith("=None")
-            if is_removed and "/" not in key and entry not in known:
+        known = [tear.removed for tear in self._tears_in(event.key, log)]
+        last_by_key = {one.record.partition("=")[0]: one for one in log.entries}
+        for key, entry in last_by_key.items():
+            is_tombstone = entry.record.endswith("=None")
+            is_offset_commit = "/" in key
+            if entry.offset in log.absent and not is_tombstone and not is_offset_commit and entry not in known:
                 tear = _Tear(key.partition("#")[0], entry, _loss_of_replacement(partition, key, entry))
                 self._tears.setdefault((event.key, log.entries[-1]), []).append(tear)
 
     def cause(self, group: ev.ConsumerGroupChanged) -> Cause:
         """Return the loss that has torn the group, if it is torn."""
-        return next((tear.cause for tear, _ in self._open(group) if tear.cause != NO_CAUSE), NO_CAUSE)
+        return next((tear.cause for tear, _ in self._unrepaired(group) if tear.cause != NO_CAUSE), NO_CAUSE)
 
     def note_repair(self, group: ev.ConsumerGroupChanged) -> bool:
         """End the tears of a group that is in order. Return whether it had any."""
-        found = self._open(group)
+        found = self._unrepaired(group)
         for tear, log in found:
             tear.repairs[group.node] = log.entries[-1]
         return bool(found)
 
-    def _held(self, partition: str, log: ReplicaLog) -> list[_Tear]:
+    def _tears_in(self, partition: str, log: ReplicaLog) -> list[_Tear]:
         return [
             one for (key, end), tears in self._tears.items() if key == partition and log.holds(end) for one in tears
         ]
 
-    def _open(self, group: ev.ConsumerGroupChanged) -> list[tuple[_Tear, ReplicaLog]]:
+    def _unrepaired(self, group: ev.ConsumerGroupChanged) -> list[tuple[_Tear, ReplicaLog]]:
         if not self._tears:
             return []
         log = self._state.ledger.named[group.partition].replica(group.node)
         return [
             (tear, log)
-            for tear in self._held(group.partition, log)
+            for tear in self._tears_in(group.partition, log)
             if tear.group == group.key and not (group.node in tear.repairs and log.holds(tear.repairs[group.node]))
         ]
 

@@ -26,6 +26,7 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, Count], clai
     unexplained: dict[str, int] = {}
     for key, send in reader.acknowledged:
         record = send.records[0]
+        # (invocation, result) of the last final read at each isolation level that began after the acknowledgement
         reads = reader.final_reads_after(key, send)
         lacking = [asked for asked, read in reads if record not in contents[read.index] and not _is_held_back(read)]
         if record in lost:
@@ -37,6 +38,7 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, Count], clai
         elif (absence := reader.why_absent(key, send, reads[-1][0] if reads else None)) is None:
             unexplained[key] = unexplained.get(key, 0) + 1
         else:
+            # No read has it, for a known reason: for example an expected loss, retention or a deleted topic.
             claim.count(absence.fate)
             if absence.reason is not None:
                 claim.waive(absence.reason.name)

@@ -58,6 +58,8 @@ class Guarantees(BaseChecker):
     def check_writes(self, partitions: Sequence[Partition]) -> dict[Partition, Losses]:
         """Report lost, duplicate and reordered records. Return what was compared, and what could not be."""
         losses = {partition: find_losses(partition) for partition in partitions}
+        # A retry may go to another partition, so duplicates are looked for in all logs of a topic together. The key is
+        # (topic, topic id, whether these are the partitions' main logs and not further reads at read_committed).
         topics: dict[tuple[object, ...], list[tuple[Partition, Log]]] = {}
         for partition in partitions:
             self._report_losses(partition, losses[partition])

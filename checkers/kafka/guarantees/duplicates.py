@@ -61,6 +61,7 @@ def find_duplicates(logs: Sequence[tuple[Partition, Log]], reader: Reader, count
     if not stored:
         return Duplicates([])
     sends = sorted((send for partition, _ in logs for send in partition.sends), key=lambda send: send.number)
+    # If no send was indeterminate and no process restarted, nothing is a retry, so the equal records were all meant.
     if all(send.indeterminate_from is None and not send.life for send in sends) and _has_each_once(logs):
         return Duplicates([])
     intents = retries.by_content(sends, stored, counts_restarts)
@@ -152,7 +153,11 @@ def _damage(group: Sequence[_Surplus], cause: Cause) -> Damage:
 
 
 def _blame(surplus: _Surplus) -> Blame:
-    """Return who is at fault, the evidence and the advice."""
+    """Return who is at fault, the evidence and the advice.
+
+    `sequenced` is a batch's (producer id, epoch, sequence). `has_hidden_retries` marks one of Fencepost's own producers
+    without idempotence, whose retries are not in the history.
+    """
     (partition, first), (_, second) = surplus.one, surplus.other
     one, other = first.send, second.send
     # A library's retry keeps the record's timestamp. The application's own gets a new one.

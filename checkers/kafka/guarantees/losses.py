@@ -78,9 +78,11 @@ def find_losses(partition: Partition) -> Losses:
     """Compare the promised records of a partition with its final logs."""
     promised = list(promised_sends(partition.sends))
     lost: dict[tuple[Send, int], Missing] = {}
-    unchecked, due = Counter({NOT_READ: sum(len(send.records) for send in promised)}), list[Send]()
+    unchecked = Counter({NOT_READ: sum(len(send.records) for send in promised)})
+    due = list[Send]()
     unsure: list[Missing] = []
     for log in partition.finals:
+        # Clients may not see hidden records, such as markers. Only a broker's own (internal) log must have them.
         due = [
             send
             for send in promised
@@ -95,6 +97,7 @@ def find_losses(partition: Partition) -> Losses:
                 unchecked[why] += 1
                 unsure.append(missing)
     if lost:
+        # With a proven loss, the missing tail needs no mention of its own.
         del unchecked[BEYOND_END]
     return Losses(sorted(lost.values(), key=lambda one: (one.send.sent.index, one.place)), +unchecked, due, unsure)
 
@@ -159,7 +162,9 @@ def _overwritten_by(missing: Missing) -> Send | None:
 
 
 def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader: Event | None) -> Damage:
-    (send, place, log), offset = lost[0], lost[0].offset
+    """Describe records that were lost for one cause, and blame the client library, a setting or the cluster."""
+    send, place, log = lost[0]
+    offset = lost[0].offset
     assert send.promise is not None
     verb = "sent" if send.acks == 0 else "acknowledged"
     acks = "all" if send.acks < 0 else send.acks

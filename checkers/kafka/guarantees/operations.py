@@ -145,6 +145,9 @@ class OperationReader(Reader):
     def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
         """Return why a final read lacks an acknowledged record whose loss is not reported; None if nothing says why.
 
+        The reasons, in order: no read, a write with weak `acks`, an expected loss in its transaction's logs, and a
+        catastrophic fault.
+
         read: its invocation; None if none that began after the answer has succeeded.
         """
         if read is None:
@@ -175,11 +178,13 @@ class OperationReader(Reader):
 
 def batches_of(pairs: Iterable[tuple[int, str]], sends: Mapping[str, Send], is_read_committed: bool) -> list[Batch]:
     """Relate the records of a log to their sends. Those of transactions count only if the aborted ones are left out."""
-    return [
-        Batch(offset, (record,), send if send is None or is_read_committed or not send.is_transactional else None)
-        for offset, record in pairs
-        for send in (sends.get(record),)
-    ]
+
+    def counted_send(record: str) -> Send | None:
+        send = sends.get(record)
+        may_be_aborted = send is not None and send.is_transactional and not is_read_committed
+        return None if may_be_aborted else send
+
+    return [Batch(offset, (record,), counted_send(record)) for offset, record in pairs]
 
 
 def final_log(invocation: Event, read: ev.FinalRead, sends: Mapping[str, Send]) -> Log:

@@ -1,5 +1,9 @@
 """Finds the records that are in a log behind one that their producer sent later.
 
+A *send* is one attempt to produce a batch, and a `Stored` is a record in the log, with its send and its place in that.
+The check walks the log, and keeps the latest-sent record of each producer. A record that was first sent before that one
+is late.
+
 *ProducerOrder.* A producer may have several batches in flight. If one is refused or its leader dies, no later batch may
 be written before it. Example: client 1 sends "p1-4", "p1-5" and "p1-6" to orders-0 in three batches. In the end "p1-6"
 is at offset 9 and "p1-4" at offset 11.
@@ -58,6 +62,7 @@ def _placed(partition: Partition, log: Log, reader: Reader) -> Iterator[_Placed]
     """Yield the first copies of the records that have an order. A batch that was sent only once is yielded whole."""
     sends = [send for send in partition.sends if send.channel is not None]
     resent: dict[str, int] = {}
+    # A producer sends records again only after a send whose fate it does not know.
     if any(send.indeterminate_from is not None for send in sends):
         resent = retries.repeated(chain.from_iterable(send.records for send in sends))
     # A record's intent has its first send, and how often it was meant. If more than once, its timestamp must tell.
@@ -84,7 +89,10 @@ def _placed(partition: Partition, log: Log, reader: Reader) -> Iterator[_Placed]
 def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]], reader: Reader) -> Damage:
     """Describe the pairs of records that are late and those that overtook them."""
     overtaken, overtaking = late[0]
-    stored, first, ahead = overtaken.stored, overtaken.first, overtaking.stored
+    stored = overtaken.stored
+    first = overtaken.first
+    ahead = overtaking.stored
+    # Two causes can explain it: a loss in the transaction's logs, or a leader that lacked the producer's state.
     cause = reader.why_misplaced(partition, first) if first.is_transactional else NO_CAUSE
     if cause == NO_CAUSE and all(reader.why_unaware(partition, one.stored, other.stored).reason for one, other in late):
         cause = reader.why_unaware(partition, stored, ahead)

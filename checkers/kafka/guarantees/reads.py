@@ -1,5 +1,10 @@
 """Checks that the acknowledgements and the reads of a partition fit its log.
 
+A partition has its final `log`, its `reads` (polls and final reads), and its `sends`. A send has the events `sent` and
+`answer`, and as its `promise` the acknowledgement from which its records must stay. Each function returns findings
+(`Damage`). `reader.why_replaced` gives their cause, whose `reason` is set if Kafka allows it, as after a requested
+unclean election.
+
 *PartitionLogLinearizable.* A record must be at the offset that its acks=all acknowledgement or a read gave. It must
 come after every record that was acknowledged or read before it was sent. Example: "p1-7" is acknowledged at offset 9.
 "p2-4" is sent afterwards and is acknowledged at offset 8. The offsets fix the only possible order, so no search is
@@ -58,7 +63,8 @@ def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
     """Yield the records that were seen at a wrong offset, and then those whose order contradicts real time."""
     batches = () if partition.log is None else partition.log.batches
     stored = {batch.offset + place: record for batch in batches for place, record in enumerate(batch.records)}
-    kept, earliest = set(stored.values()), dict[int, _Seen]()
+    kept = set(stored.values())
+    earliest = dict[int, _Seen]()
     for seen in _sightings(partition, kept):
         first = earliest.setdefault(seen.offset, seen)
         is_moved = seen.how == "acknowledged" and seen.offset not in stored and seen.record in kept
@@ -98,7 +104,7 @@ def _sightings(partition: Partition, kept: set[str]) -> Iterator[_Seen]:
     for send in partition.sends:
         if send.acks == ACKS_ALL:
             event = send.promise
-        elif send.has_hidden_retries:
+        elif send.has_hidden_retries:  # without idempotence, the copy in the log may be from another attempt
             event = None
         else:
             event = send.answer

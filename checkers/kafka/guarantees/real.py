@@ -3,6 +3,11 @@
 The verdict is UNKNOWN if a partition has gaps, or records that this run did not send. Markers leave gaps in a partition
 that transactions write to. A topic that a client asked to delete is checked with the operations that had ended before.
 An unclean election that an administrator requested may lose the records that are sent before all replicas are in sync.
+
+The base class collects each partition's `sends` (one for each record) and `reads`, and the `finals`: the reads of whole
+partitions at the end. `finish` builds from them what the checks of lost, duplicate and reordered records compare. A
+send with a `promise` must be in the final read. Those checks call the `why_` methods for the cause of a finding.
+`self.gaps` are the reasons for UNKNOWN.
 """
 
 from itertools import pairwise

@@ -6,6 +6,10 @@ record. If the first had been acknowledged, they would be two.
 
 An application that repeats a content on purpose, such as a ping, makes that ambiguous. Only then do timestamps count:
 most clients keep them when they retry.
+
+The checks of duplicates and of order use this. A `Send` is one attempt to produce a batch, over the connection
+`channel`. Its `owner` is the application's instance, and its `life` counts the earlier stops of that instance.
+`indeterminate_from` is the index of the event from which the producer has reason to retry; None after a success.
 """
 
 from collections import Counter, deque
@@ -34,6 +38,7 @@ class Intent:
     _done: dict[int | None, deque[Send]] = field(default_factory=dict)
 
     def add(self, send: Send, counts_restarts: bool) -> None:
+        """Count the next send as a retry of the oldest send that it can repeat, or else as a new write."""
         doubtful = self._doubtful.setdefault(send.owner, deque())
         done = self._done.setdefault(send.owner, deque())
         if doubtful and _may_repeat(doubtful[0], send, counts_restarts):
@@ -71,7 +76,7 @@ def by_timestamp(sends: Iterable[Send], wanted: Collection[str]) -> dict[tuple[s
             for record, stamp in zip(send.records, send.stamps, strict=False)
             if record in wanted
         ),
-        True,
+        counts_restarts=True,
     )
 
 

@@ -157,8 +157,13 @@ class SimulationReader(OperationReader):
             send.promise, send.offset = send.answer, last_copy.offset
 
     def _leaders_log(self, ledger: PartitionLedger, sends: dict[str, Send]) -> Log:
-        """Return the log of the newest leader. If a fault or a deletion has taken it, return it as it was before."""
-        removal, end = self.state.metadata.removed.get(ledger.topic_id), NEVER
+        """Return the log of the newest leader. If a fault or a deletion has taken it, return it as it was before.
+
+        The `Log` must have the records that were promised before the event `began`. So a topic that was removed without
+        a request gets an empty log, in which all records are lost, and `began=0` demands nothing.
+        """
+        removal = self.state.metadata.removed.get(ledger.topic_id)
+        end = NEVER
         if removal is not None:
             created = self.state.metadata.created.get(ledger.topic_id, 0)
             request = self.state.ledger.requests.deletion(ledger.topic, ledger.topic_id, created, removal)
@@ -193,6 +198,7 @@ class SimulationReader(OperationReader):
         )
 
     def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
+        """Return why a final read lacks an acknowledged record, or None. `read` is that read's invocation."""
         written = self.state.ledger.written(key, send.records[0])
         for ledger, entry in reversed(written):
             if ledger.topic_id in self.state.metadata.removed:
@@ -226,6 +232,7 @@ class SimulationReader(OperationReader):
         return min([self._readable[invocation.index], *(offset for offset in stable if offset is not None)])
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
+        """Return the cause of a send's loss, and the start of the leader that lacked it, as far as they are known."""
         ledger = self.state.ledger.partitions[identity(partition.key, str(partition.topic_id))]
         entry = self._entries.get(send)
         loss = None if entry is None else ledger.loss_of(entry)

@@ -109,7 +109,7 @@ class AclEnforced(BaseChecker):
 
     def _check_decision(self, event: ev.Authorised) -> None:
         changes = bisect_left(self._offsets, event.metadata_offset)
-        if event.metadata_offset == 0:
+        if event.metadata_offset == 0:  # the broker does not know how old its ACLs are
             self.skip(ACL_ENFORCED, NOT_OBSERVED)
             return
         self._checked += 1
@@ -120,11 +120,11 @@ class AclEnforced(BaseChecker):
         if case in self._correct:
             return
         resource_type, _, name = event.key.partition(":")
-        acls = {
-            acl: index
-            for acl, index in self._states[changes - 1].items()
-            if acl[3] == resource_type and covers(acl[4], name)
-        }
+        acls: dict[Acl, int] = {}
+        for acl, index in self._states[changes - 1].items():
+            _, _, _, acl_resource_type, name_pattern = acl
+            if acl_resource_type == resource_type and covers(name_pattern, name):
+                acls[acl] = index
         if not acls:
             self._correct.add(case)
             return
@@ -151,12 +151,14 @@ def decide(acls: list[Acl], principal: str, operation: str) -> tuple[bool, Acl |
     A matching DENY wins. Otherwise a matching ALLOW is needed. An ACL matches by principal (or "User:*") and by
     operation (or ALL). An ALLOW for READ, WRITE, DELETE or ALTER also allows DESCRIBE.
     """
-    matching = [acl for acl in acls if acl[0] in (principal, "User:*")]
-    for acl in matching:
-        if acl[2] == "DENY" and acl[1] in (operation, "ALL"):
-            return False, acl
     allowing = IMPLY_DESCRIBE if operation == "DESCRIBE" else frozenset({operation, "ALL"})
-    for acl in matching:
-        if acl[2] == "ALLOW" and acl[1] in allowing:
-            return True, acl
-    return False, None
+    first_allow = None
+    for acl in acls:
+        acl_principal, acl_operation, permission, _, _ = acl
+        if acl_principal not in (principal, "User:*"):
+            continue
+        if permission == "DENY" and acl_operation in (operation, "ALL"):
+            return False, acl
+        if permission == "ALLOW" and acl_operation in allowing and first_allow is None:
+            first_allow = acl
+    return first_allow is not None, first_allow

@@ -1,5 +1,9 @@
 """Checks fencing in general for the epochs that clients bring: producer epochs and generations.
 
+The checker keeps the newest epoch that each node has `Seen` in each `Scope`, which is a kind of epoch and its subject,
+such as (producer epoch, "producer 7"). A seen epoch `fences` the older ones, and a write with such an epoch is
+reported.
+
 *NoStaleAuthority.* Whatever request caused it, a leader must not append a batch or a marker with an older producer
 epoch than its own log has, or a marker with an older coordinator epoch. A transaction coordinator must not add to a
 transaction or end it for an older producer epoch than it has given out. Nor may a group's coordinator store offsets or
@@ -51,7 +55,7 @@ class ClientEpochs(BaseChecker):
         producer, producer_epoch, _ = event.producer
         written = {EpochKind.PRODUCER: producer_epoch}
         if event.marker is not None:
-            written[EpochKind.COORDINATOR] = event.marker[1]
+            _, written[EpochKind.COORDINATOR] = event.marker  # (COMMIT or ABORT, coordinator epoch)
         known = self._logs[event.node, event.key, event.topic_id]
         for kind, epoch in written.items():
             scope = _of_producer(kind, producer)
@@ -74,6 +78,7 @@ class ClientEpochs(BaseChecker):
 
     @handles()
     def _on_given(self, event: ev.TxnResponse) -> None:
+        """Note the epoch in a successful response to InitProducerId or EndTxn."""
         if event.error is None and self.state.exchanges.answered.api not in ("add", "verify"):
             producer, producer_epoch = event.producer
             self._given[event.node][_of_producer(EpochKind.PRODUCER, producer)] = Seen(producer_epoch, event.index)
@@ -97,7 +102,7 @@ class ClientEpochs(BaseChecker):
 
     @handles()
     def _on_stored(self, event: ev.GroupAssignment | ev.OffsetsAccepted) -> None:
-        if isinstance(event, ev.GroupAssignment) or event.protocol is None:
+        if isinstance(event, ev.GroupAssignment) or event.protocol is None:  # a classic group
             self._compare(event, self._group(event), (EpochKind.GENERATION, event.key), event.generation)
 
     @handles()
@@ -107,7 +112,7 @@ class ClientEpochs(BaseChecker):
 
     @handles()
     def _on_tombstone(self, event: ev.Tombstone) -> None:
-        if event.of is None:
+        if event.of is None:  # the group itself is deleted, and not one of its offsets
             self._group(event).clear()
 
     @handles()

@@ -1,5 +1,9 @@
 """Rules about the entries of a resource: its settings, quotas, credentials and ACLs.
 
+The checker replays the committed records into one table for each resource, and keeps the table's content at every
+offset (`Versions`). Each read and acknowledged write of a client is compared with those versions, and each removal with
+the clients' requests.
+
 *CommittedMetadataRead.* A read that names an offset returns the entries at that offset. In ZooKeeper mode a read names
 none. It then returns only values that were committed, and none that every ZooKeeper server had already replaced. ACLs
 come from a broker's cache, which can be older than that.
@@ -144,6 +148,7 @@ class MetadataEntries(BaseChecker):
         requests = [request for request in self._writes.get(resource, ()) if _removes(request.invocation, name)]
         if any(request.ended is None or request.ended > set_by for request in requests):
             return
+        # No request was open since the entry was set. An earlier attempt without a response can explain one removal.
         unanswered = [
             self.state.requests.forwarded(request.invocation.f, request.invocation.index, request.attempts)
             for request in requests
@@ -165,7 +170,8 @@ class MetadataEntries(BaseChecker):
     def _on_operation(
         self, event: ev.EntriesRead | ev.SettingChange | ev.AclChange | ev.CreateTopic | ev.DeleteTopic
     ) -> None:
-        process, is_read = event.process, isinstance(event, ev.EntriesRead)
+        process = event.process
+        is_read = isinstance(event, ev.EntriesRead)
         if event.type == INVOKE:
             self._open[process] = _Request(event, self._applied.offset())
             if not is_read:
@@ -187,7 +193,8 @@ class MetadataEntries(BaseChecker):
         if event.offset >= 0:
             self._reads.append(event)
             return
-        table, shown = self._table(_resource(event)), event.entries
+        table = self._table(_resource(event))
+        shown = event.entries
         oldest_offset = -1 if event.f == "describe-acls" else request.oldest_offset
         self.compared(COMMITTED)
         for name in {**shown, **table.latest}:
@@ -206,7 +213,8 @@ class MetadataEntries(BaseChecker):
 
     def _check_write(self, request: _Request, event: ev.Administration) -> None:
         self.compared(ACKNOWLEDGED)
-        table, expected = self._table(_resource(event)), _written(request.invocation)
+        table = self._table(_resource(event))
+        expected = _written(request.invocation)
         if event.f == "create-topic":
             expected = {**dict.fromkeys(table.latest), **expected}
         words = f"At {seconds(event.time_us)} process {event.process}'s {event.f} of {event.key} was acknowledged, but"

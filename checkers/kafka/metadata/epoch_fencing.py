@@ -140,15 +140,16 @@ class EpochFencing(BaseChecker):
         if listed is None:
             return
         self.compared(EPOCH_FENCING)
-        if listed[0] < own:
+        listed_epoch, listed_in = listed
+        if listed_epoch < own:
             self.report(
                 EPOCH_FENCING,
                 f"At {seconds(event.time_us)} node {event.node} accepted {_a_or_an(event.request)} "
                 f"from node {event.from_} without a broker epoch. Its epoch is {own}, but the sender "
-                f"last read {listed[0]} (event {listed[1]}), so the request was for an earlier incarnation. A "
+                f"last read {listed_epoch} (event {listed_in}), so the request was for an earlier incarnation. A "
                 "controller must send the broker epoch, so that the broker can refuse such a request.",
                 event,
-                (*others, listed[1]),
+                (*others, listed_in),
                 details=Details(nodes=() if event.from_ is None else (event.from_,)),
             )
 

@@ -1,4 +1,9 @@
-"""The committed versions of a metadata table, and the oldest offset that a server can still answer from."""
+"""The committed versions of a metadata table, and the oldest offset that a server can still answer from.
+
+The checkers of metadata reads and writes use both. A response may be stale, so they accept any value that an entry has
+had since the offset which all servers had applied when the request began. A table is, for example, the settings of one
+topic.
+"""
 
 from bisect import bisect_right
 from typing import Any
@@ -58,7 +63,9 @@ class AppliedEverywhere:
     def take(
         self, event: ev.MetadataApplied | ev.ZkApply | ev.ControllerClaimed | ev.NodeStarted | ev.NodeStopped
     ) -> None:
+        """Follow the ZooKeeper servers if there are any, and otherwise the KRaft controllers."""
         if isinstance(event, ev.ZkApply):
+            # The history gives each ZooKeeper transaction a fixed range of offsets. This is the last of its range.
             self._applied[event.node] = (event.zxid + 1) * RECORDS_PER_TRANSACTION - 1
         elif event.f == "node-stopped":
             self._applied.pop(event.node, None)

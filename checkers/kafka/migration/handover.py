@@ -6,6 +6,10 @@ Examples of violations:
   so two producers get the same id (KAFKA-15552).
 - OneSideDecides: the quorum creates a topic while the ZooKeeper-mode controller is still active.
 
+Both sides' records are turned into *entries*, such as ("topic", name) with the topic's id as its value. The checker
+keeps ZooKeeper's entries as they were when the quorum claimed /controller, and compares them with the batch in which
+the quorum takes over.
+
 *MetadataArrivesWhole.* The comparison covers topics and their ids, partitions (leader, leader epoch, ISR, replicas),
 settings, ACLs, quotas, SCRAM credentials and the next producer id. A topic is exempt if a request to delete it
 did not fail, and may have named it while it had this id.
@@ -69,7 +73,8 @@ class Handover(MigrationChecker):
     @handles()
     def _on_claimed(self, event: ev.MigrationClaimed) -> None:
         entries = self._zookeeper.entries.items()
-        self._claim, self._created_at_claim = event, dict(self._created)
+        self._claim = event
+        self._created_at_claim = dict(self._created)
         self._claimed = {entry: value for entry, value in entries if self._offsets.get(entry, 0) < event.next_offset}
 
     @handles()
@@ -120,8 +125,12 @@ class Handover(MigrationChecker):
 
     def _may_be_deleted(self, entry: Entry) -> bool:
         """Return whether the entry belongs to a topic that a client has asked to delete."""
-        name = {"topic": entry[1:2], "config": entry[2:3]}.get(entry[0], ())
-        if entry[0] in ("replicas", "state"):
-            name = (self._zookeeper.topics.get(entry[1], ""),)
-        requests = self.state.requests
-        return any(requests.is_deletion_requested(each, *self._created_at_claim.get(each, ("", 0))) for each in name)
+        match entry:
+            case ("topic", name) | ("config", _, name, _):
+                topic = name
+            case ("replicas" | "state", topic_id, _):
+                topic = self._zookeeper.topics.get(topic_id, "")
+            case _:
+                return False
+        id_at_claim, created = self._created_at_claim.get(topic, ("", 0))
+        return self.state.requests.is_deletion_requested(topic, id_at_claim, created)

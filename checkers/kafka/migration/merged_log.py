@@ -3,6 +3,9 @@
 The merged log has ZooKeeper's records up to the handover, and the quorum's records after it. At the handover it has
 only the differences, so a migrated topic is not created a second time. After a rollback it has ZooKeeper's records
 again, from the step at which the operator deletes /controller.
+
+To find the differences, each side is replayed into a table of `entries`, such as ("topic", name) with the topic's id as
+its value. A side `holds` a record if it already has all values that the record sets.
 """
 
 from collections.abc import Sequence
@@ -80,7 +83,7 @@ class MergedMetadataLog:
         return self._last[1]
 
     def _translate(self, event: Event) -> Event | None:
-        if event.f in IN_ZOOKEEPER:
+        if event.f in IN_ZOOKEEPER:  # the KRaft controller's claim and dual writes in ZooKeeper
             return None
         if isinstance(event, ev.MetadataApplied):
             if event.node in self._ensemble:
@@ -106,7 +109,8 @@ class MergedMetadataLog:
         return _with(event, end_offset=ROLLBACK_BASE + event.end_offset, records=_shifted(ROLLBACK_BASE, records))
 
     def _on_quorum(self, event: ev.MetadataApplied) -> Event | None:
-        new, end_offset = self._quorum.take(event.records), QUORUM_BASE + event.end_offset
+        new = self._quorum.take(event.records)
+        end_offset = QUORUM_BASE + event.end_offset
         if self._has_taken_over:
             return _with(event, end_offset=end_offset, records=_shifted(QUORUM_BASE, event.records))
         self._early += _shifted(QUORUM_BASE, new)
@@ -122,7 +126,10 @@ class MergedMetadataLog:
             (QUORUM_BASE - len(gone) + place, "RemoveTopicRecord", {"topic_id": topic_id})
             for place, topic_id in enumerate(gone)
         ]
-        return [*removals, *(record for record in self._early if not self._zookeeper.holds(*record[1:]))]
+        new = [
+            (offset, kind, fields) for offset, kind, fields in self._early if not self._zookeeper.holds(kind, fields)
+        ]
+        return [*removals, *new]
 
     def _roll_back(self, event: Event) -> Event:
         """Return an event whose records turn the quorum's metadata back into ZooKeeper's."""
@@ -131,13 +138,13 @@ class MergedMetadataLog:
         changes += [("RemoveTopicRecord", {"topic_id": topic_id}) for topic_id in quorum.topics_unlike(zookeeper)]
         gone = [broker for broker in quorum.brokers if broker not in zookeeper.brokers]
         changes += [("UnregisterBrokerRecord", {"broker_id": broker}) for broker in gone]
-        changes += [record[1:] for record in zookeeper.brokers.values()]
-        changes += [
-            record[1:]
-            for entries, record in zookeeper.last_records.items()
-            if entries and all(entry in zookeeper.entries for entry in entries) and not quorum.holds(*record[1:])
-        ]
+        changes += [(kind, fields) for _, kind, fields in zookeeper.brokers.values()]
+        for entries, (_, kind, fields) in zookeeper.last_records.items():
+            is_still_set = bool(entries) and all(entry in zookeeper.entries for entry in entries)
+            if is_still_set and not quorum.holds(kind, fields):
+                changes.append((kind, fields))
         self._rollback_end = zookeeper.end
+        # These records get the offsets just below ZooKeeper's next one.
         first = ROLLBACK_BASE + zookeeper.end - len(changes)
         records = [(first + place, *change) for place, change in enumerate(changes)]
         value = {"role": "controller", "end_offset": ROLLBACK_BASE + zookeeper.end, "digest": "", "records": records}

@@ -9,6 +9,10 @@ Examples of violations:
   is then removed, so the cluster has no controller.
 - DualWriteBoundedTime: a new controller expects the wrong version of /migration, and all its writes fail.
 
+The *operator* is the simulated administrator. Each `MigrationStep` is one of its actions, such as restarting the node
+`node_` in the mode "kraft" or "zookeeper". The *driver* is Kafka's migration driver in the active KRaft controller. A
+`Deadline` is a time limit whose clock counts only while the nodes of its `Needs` are free of faults.
+
 *MigrationEventuallyCompletes*, *RollBackEventuallyCompletes.* A permanent fault explains only a step that needs the
 failed node, or one that has just begun: the operator waits for complete ISRs at each step, until its timeout.
 
@@ -68,7 +72,11 @@ def dual_write_limit_us(header: Header) -> int:
 
 
 class DuringMigration(DuringFaults):
-    """Checks the time limits on the merged metadata log. It follows the controllers of the side that decides."""
+    """Checks the time limits on the merged metadata log. It follows the controllers of the side that decides.
+
+    The base class demands a controller, leaders and full ISRs in time. This class overrides whom it asks that of: which
+    nodes can be the controller, which majorities must be healthy, and since when each broker gets updates.
+    """
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
@@ -107,6 +115,7 @@ class DuringMigration(DuringFaults):
 
     def _on_metadata(self, event: ev.MetadataApplied) -> None:
         super()._on_metadata(event)
+        # The other side decides from now on: this is the handover, or the rollback.
         if self._is_zookeeper_mode == self.state.metadata.is_migrated:
             self._is_zookeeper_mode = not self._is_zookeeper_mode
             self._activation.within_us = self._limits_us["brokers" if self._is_zookeeper_mode else "quorum"]
@@ -210,7 +219,8 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
             return
         what = f"At {seconds(event.time_us)} the {procedure} is still at the step {operator.next}"
         failed = self.state.faults.failed
-        if delaying := sorted(failed if self._has_just_begun(event) else failed.intersection(self._needed(operator))):
+        can_delay = failed if self._has_just_begun(event) else failed.intersection(self._needed(operator))
+        if delaying := sorted(can_delay):
             message = f"{what}: the nodes {delaying} have a permanent fault"
             self.report(rule, message, event, cause=Cause(NODE_MISSING))
         elif failed:
@@ -228,7 +238,8 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
         """Return the nodes whose failure can block the operator's step."""
         header, failed = self.header, self.state.faults.failed
         if operator.next not in (AWAIT, _REMOVE_QUORUM, _DELETE_ZNODES):
-            return [operator.node]
+            return [operator.node]  # the step restarts this node
+        # The ensemble or the quorum blocks the step only if it has lost its majority.
         sides = [header.zookeepers] if operator.next == _DELETE_ZNODES else [header.zookeepers, header.controllers]
         needed = [node for side in sides if 2 * len(failed.intersection(side)) >= len(side) for node in side]
         if operator.next == _REMOVE_QUORUM:

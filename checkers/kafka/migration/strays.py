@@ -1,5 +1,10 @@
 """Checks that the quorum's controller makes ZooKeeper-mode brokers delete their old replicas (NoStrayReplica).
 
+A *stray* is a replica that a broker still has although the metadata no longer assigns it there. After each relevant
+event, `run_only` keeps a clock running for exactly the strays. The base class reports a clock that passes its
+`Deadline` while the nodes of its `Needs` are free of faults. The step "hybrid" restarts a broker in ZooKeeper mode with
+the migration enabled.
+
 *NoStrayReplica.* Example: orders-0 is reassigned from broker 3 to broker 4. The controller asks broker 3 to stop its
 replica, but not to delete it. The old log then blocks a new topic of the same name on broker 3.
 

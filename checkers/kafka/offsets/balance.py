@@ -2,6 +2,10 @@
 
 Example: a commit of orders-0 is acknowledged. The final read of its group answers without that partition. Nothing
 accounts for the commit, so the claim stays open.
+
+This guards against a checker that passes because it has compared nothing. The *claim* is the statement that no commit
+is lost; while it is open, the verdict is UNKNOWN. A *final read* fetches a group's offsets at the end of the run. A
+commit is *waived* if there is a known reason why no final read followed it.
 """
 
 from collections.abc import Callable, Iterator
@@ -66,13 +70,12 @@ class CommitBalance:
         """
         unexplained: dict[str, str] = {}
         for commit in self._commits:
-            reasons = {
-                partition: DELETED_TOPIC
-                if is_deleted(partition, commit.invoked)
-                else self._why_unread(commit, partition)
-                for partition in commit.partitions
-                if self._compared.get((commit.group, partition), -1) < commit.answer
-            }
+            # Each partition that no later final read has shown -> why not, or None if nothing explains that.
+            reasons: dict[str, Reason | None] = {}
+            for partition in commit.partitions:
+                if self._compared.get((commit.group, partition), -1) < commit.answer:
+                    is_gone = is_deleted(partition, commit.invoked)
+                    reasons[partition] = DELETED_TOPIC if is_gone else self._why_unread(commit, partition)
             if commit.answer in self._losses:
                 claim.count(self._losses[commit.answer])
             elif missing := [partition for partition, reason in reasons.items() if reason is None]:

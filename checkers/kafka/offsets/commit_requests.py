@@ -1,5 +1,9 @@
 """Compares a coordinator's commits and expiries with the requests that it got.
 
+In a coordinator's events, `key` is the group, `partition` is its partition of __consumer_offsets, and `of` is the
+partition whose offset has expired. `state.exchanges` has the requests: those still `waiting`, the one being handled at
+an event, and the one that was just `answered`.
+
 *CommitAppendedAsSent.* Example: a coordinator drops the member id of a transaction's commit, and so accepts it from a
 member that it has removed. A commit of which some offsets were refused is counted as not checked.
 
@@ -121,7 +125,11 @@ class CommitRequests(ExchangeChecker):
 
     @handles()
     def _check_expiry(self, event: ev.OffsetExpired) -> None:
-        """A later commit in a transaction may have replaced the last plain one, with the broker's retention."""
+        """Check that an offset was kept for its retention, going by the last plain commit in the coordinator's log.
+
+        A later commit in a transaction may have replaced that one, with the broker's retention. So the earlier of the
+        two limits counts.
+        """
         log = self.state.ledger.named[event.partition].replica(event.node)
         commits = reversed(self._commits.get((event.key, event.of), ()))
         commit = next((one for one in commits if one.entry is not None and log.holds(one.entry)), None)
@@ -129,7 +137,9 @@ class CommitRequests(ExchangeChecker):
             self.skip(RETAINED, NOT_OBSERVED)
             return
         self.compared(RETAINED)
-        retention_us, place = self.header.timing["offsets_retention_us"], (event.node, event.key)
+        retention_us = self.header.timing["offsets_retention_us"]
+        place = (event.node, event.key)
+        # If it is not known when the group became empty, assume the earliest possible start of the retention.
         since = min([commit.event, *self.state.timeline.all(ev.GroupMemberRemoved, key=event.key)[:1]])
         if place in self._emptied:
             since = self._emptied[place] or commit.event

@@ -1,5 +1,10 @@
 """Checks that committed consumer offsets can be read back.
 
+The checker lists the accepted commits of each offset in the order of their records. For a fetch, it walks back from the
+newest commit. It must find the fetched offset no later than at the first commit that is *required*: acknowledged before
+the fetch began, and not taken by an expected loss. The base class checks members and generations. `CommitBalance` makes
+sure that each acknowledged commit was compared with a read at the end of the run.
+
 *CommittedOffsetReadable.* It applies to fetches that start after the acknowledgement. Commits, including indeterminate
 ones, are ordered by their records in __consumer_offsets. A tombstone counts as a commit of "no offset". Example: a
 commit of offset 7 is acknowledged in coordinator epoch 4, and its record is at offset 31. A later fetch in epoch 5
@@ -141,6 +146,7 @@ class CommittedOffsets(Generations):
 
     @handles()
     def _tombstone(self, event: ev.Tombstone) -> None:
+        """Take a deletion or an expiry. `event.of` is the offset's partition, or None for the group itself."""
         if event.error is not None:
             return
         if not (isinstance(event, ev.OffsetDeleted) and event.why == "topic"):
@@ -236,7 +242,8 @@ class CommittedOffsets(Generations):
         epoch: the coordinator epoch, or the server's last zxid.
         may_lag: the fetch may return any earlier commit.
         """
-        self._balance.compared(place[1], place[2], invocation)
+        _, group, partition = place
+        self._balance.compared(group, partition, invocation)
         known = self._commits.get(place, [])
         possible: list[_Commit] = []
         required: _Commit | None = None
@@ -262,7 +269,7 @@ class CommittedOffsets(Generations):
         if offset == NONE_COMMITTED and required is None:
             self.compared(READABLE)
             return
-        if offset == NONE_COMMITTED and self._was_deleted(place[2]):
+        if offset == NONE_COMMITTED and self._was_deleted(partition):
             self.skip(READABLE, DELETED_TOPIC)
             return
         self.compared(READABLE)

@@ -1,5 +1,10 @@
 """Rules about the deletion of committed offsets.
 
+The checker notes a `_Deletion` for each tombstone, each acknowledged request, and each dropped replica of a deleted
+topic. A fetch is wrong if a deletion that it must reflect covers every commit of the offset that it returns. In a
+tombstone's event, `key` is the group, `of` is the offset's partition (None for the group itself), and `partition` is
+that of __consumer_offsets.
+
 *DeletedOffsetStaysDeleted.* A fetch does not return a commit from before the deletion of the offset, its group or its
 topic, or from before its expiry. Example: `delete-group` is acknowledged, and the next coordinator loads the offsets
 again because it ignores tombstones.
@@ -182,6 +187,7 @@ class OffsetDeletions(BaseChecker):
         commits = self._commits.get(_Place(event.key, partition))
         if self.header.mode != KRAFT or not commits:
             return True
+        # A deletion counts from the first metadata that the coordinator had not applied at the last commit.
         applied = timeline.earlier(commits[-1].index, ev.MetadataApplied, node=event.node)
         known_end = next((one.end_offset for one in applied if one.role == "broker"), 0)
         unknown = (one.index for one in timeline.all(ev.MetadataApplied) if one.end_offset > known_end)
@@ -189,6 +195,7 @@ class OffsetDeletions(BaseChecker):
 
     @handles()
     def _on_replica_stopped(self, event: ev.ReplicaStopped) -> None:
+        """A broker that drops a replica of a deleted topic must also delete the offsets that it accepted for it."""
         topic, topic_id = topic_of(event.key), event.topic_id
         created = self.state.metadata.created.get(topic_id, event.index)
         requests = self.state.ledger.requests.deletions(topic)

@@ -62,9 +62,9 @@ class Decisions(BaseChecker):
 
     @handles()
     def _on_append(self, event: ev.ZkAppend) -> None:
-        for entry in event.entries:
-            if entry[0] > self._applied_zxid:
-                self._logged[entry[0]].add(event.node)
+        for zxid, _, _, _, _ in event.entries:
+            if zxid > self._applied_zxid:
+                self._logged[zxid].add(event.node)
 
     @handles()
     def _on_metadata(self, event: ev.MetadataApplied) -> None:
@@ -78,7 +78,7 @@ class Decisions(BaseChecker):
 
     @handles()
     def _on_isr(self, event: ev.IsrChanged) -> None:
-        if event.why == "answer":
+        if event.why == "answer":  # the response to the leader's own proposal
             self._check_committed(event, "partition_epoch", event.partition_epoch)
 
     @handles()
@@ -104,7 +104,7 @@ class Decisions(BaseChecker):
         if zxid <= self._applied_zxid:
             return
         self._applied_zxid = zxid
-        if zxid >> 32 == event.current_epoch:
+        if zxid >> 32 == event.current_epoch:  # the upper half of a zxid is its epoch
             agreed = self._logged.pop(zxid, ())
             if 2 * len(agreed) > self._servers:  # For speed, a check that passes gets no words.
                 self.compared(DECIDED)
@@ -113,15 +113,17 @@ class Decisions(BaseChecker):
 
     @handles()
     def _on_promise(self, event: ev.Promise) -> None:
+        """Note a ZooKeeper server's acknowledgement of an epoch, or check a range of producer ids that a node uses."""
         what, promised = event.what, event.promised
         if what == "current epoch":
             self._epochs.setdefault(promised, set()).add(event.node)
         elif what.startswith("producer id"):
             self.compared(DECIDED)
-            if promised[1] > self._next_producer_id:
+            _, end_id = promised
+            if end_id > self._next_producer_id:
                 self._report(
                     event,
-                    f"used producer ids up to {promised[1]}, but only those below {self._next_producer_id} are "
+                    f"used producer ids up to {end_id}, but only those below {self._next_producer_id} are "
                     "allocated in the committed metadata",
                 )
 
@@ -151,6 +153,7 @@ class Decisions(BaseChecker):
             for offset, _, fields in applied.records
             if (fields.get("topic_id"), fields.get("partition")) == partition
         }
+        # A PartitionRecord states the epoch. Each change record can raise it by one.
         whole = [fields[field] for fields in records.values() if field in fields]
         return int(max(whole, default=0)) + len(records) - len(whole)
 

@@ -96,6 +96,7 @@ class Promises(BaseChecker):
         if what == "current epoch":
             self._check_accepted(event, promised, "acknowledged the leader of epoch")
         elif what == "accepted epoch":
+            # A newly accepted epoch must be strictly above the last one.
             self._check_accepted(event, promised - 1, "accepted a leader again, as if it had accepted only epoch")
             self._accepted[event.node] = event
 
@@ -103,7 +104,8 @@ class Promises(BaseChecker):
     def _on_raft_state(self, event: ev.RaftState) -> None:
         if event.durable is None:
             return
-        state, epoch, (durable_epoch, durable_vote) = event.state, event.leader_epoch, event.durable
+        state, epoch = event.state, event.leader_epoch
+        durable_epoch, durable_vote = event.durable
         vote = event.node if state in ("leader", "candidate") else event.voted
         self.compared(DURABLE)
         if durable_epoch < epoch or (durable_epoch == epoch and vote not in (None, durable_vote)):

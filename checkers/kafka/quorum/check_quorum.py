@@ -1,5 +1,8 @@
 """Checks that a leader without a majority resigns in time, even during faults (StaleLeaderBoundedTime).
 
+The base class runs the clocks, and reports one that passes its `Deadline`. `Needs(..., only_timers=True)` means that a
+network fault does not postpone the deadline, because a leader that is cut off is exactly what the rule is about.
+
 *StaleLeaderBoundedTime.* Example: a firewall drops all packets to leader 1, whose own requests still arrive. It goes on
 leading, and the brokers that reach it treat it as the active controller.
 
@@ -79,12 +82,14 @@ class StaleLeader(DeadlineChecker):
 
     @handles()
     def _on_fetch(self, event: RaftFetch) -> None:
-        node, start = event.node, self.clocks.get((self._resignation, event.node, ""))
+        node = event.node
+        start = self.clocks.get((self._resignation, event.node, ""))
         if start is None or event.leader_epoch != self._epochs[node]:
             return
         self._fetches[node][event.replica] = event
         voters = self.state.voters.of(node)
         fetches = sorted(fetch for voter, fetch in self._fetches[node].items() if voter in voters)
+        # The followers that make a majority. The clock restarts at the oldest of that many latest fetches.
         needed = len(voters) // 2 + (1 if node not in voters else 0)
         if 0 < needed <= len(fetches):
             self.restart(self._resignation, max(start, fetches[-needed]), node)

@@ -319,7 +319,7 @@ class RaftLogRules(BaseChecker):
         self.compared(MAJORITY)
         if last is not None:
             self._check_majority(event, commit, last)
-        elif end > log.reach:
+        elif end > log.reach:  # neither its log nor its snapshot goes that far
             self.report(
                 MAJORITY,
                 f"At {seconds(event.time_us)} leader {node} of epoch {epoch} moved its high watermark to {end}, beyond "
@@ -454,7 +454,8 @@ class RaftLogRules(BaseChecker):
         self, rule: Rule, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None
     ) -> None:
         """Report the loss of a committed batch. Its cause is the wiped disks, if they have left too few copies."""
-        losses, cause = self._ledger.explaining_losses(batch, rule != MAJORITY), NO_CAUSE
+        losses = self._ledger.explaining_losses(batch, forgotten=rule != MAJORITY)
+        cause = NO_CAUSE
         if losses:
             wiped = _nodes(sorted({loss.node for loss in losses}))
             cause = Cause(

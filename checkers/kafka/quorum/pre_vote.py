@@ -74,8 +74,12 @@ class LeaderStability(BaseChecker):
             self._loyal[node] = event
         elif state == "candidate" and self._has_pre_vote:
             self.compared(LEADER_STABILITY)
-            if before is not None and epoch > before[1]:
-                self._check(event, node, epoch, before[2] if before[0] == "prospective" else event)
+            if before is None:
+                return
+            former_state, former_epoch, entered = before
+            if epoch > former_epoch:
+                # A voter is prospective while it asks for pre-votes.
+                self._check(event, node, epoch, pre_vote=entered if former_state == "prospective" else event)
 
     def _check(self, event: Event, node: int, epoch: int, pre_vote: Event) -> None:
         voters = self.state.voters.of(node)

@@ -465,6 +465,7 @@ class DuringFaults(DeadlineChecker):
         return min(healthy_us + self._limits_us["quorum"], FOREVER_US if elected is None else elected.time_us)
 
     def _with_quorum(self, nodes: tuple[int, ...], settle_us: int, since_us: int = 0, extra_us: int = 0) -> Needs:
+        """Require these nodes and a majority. Time counts from `settle_us` after a fault, and from `since_us`."""
         managed_us = max([0, *map(self._managed_us, nodes)])
         return Needs(nodes, self._majorities(), settle_us, max(managed_us + settle_us, since_us), extra_us)
 

@@ -1,10 +1,16 @@
-"""The parts of the final state (`quiet-end`) that rules read. A role is None on a node that does not run it."""
+"""The parts of the final state (`quiet-end`) that rules read. A role is None on a node that does not run it.
+
+The last event of a simulated run has the state of every server as nested JSON. The recovery rules turn it into these
+typed records, for example with `read(Server, end.nodes["2"])`, and check that the servers agree.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 
 class Image(NamedTuple):
+    """The metadata that a KRaft node has applied: up to which offset, and a hash of it."""
+
     offset: int
     digest: str
 
@@ -75,6 +81,7 @@ class Operator(NamedTuple):
     node: int | None = None
 
 
+#: name of a field -> the class of the record that is nested in it
 _PARTS = {kind.__name__.lower(): kind for kind in (Raft, ZooKeeper, Controller, Broker, Cache)} | {"metadata": Image}
 T = TypeVar("T")
 

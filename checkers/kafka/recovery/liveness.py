@@ -159,7 +159,7 @@ class Liveness(RecoveryChecker):
         added = [node for node, state in sorted(self._nodes.items()) if "broker" in state.roles]
         survivors.brokers = survivors.among(dict.fromkeys((*self.header.brokers, *added)))
         if self._is_majority_lost(end):
-            for rule in self.rules[1:]:
+            for rule in self.rules[1:]:  # all but LEADER_ELECTED, which was just reported
                 self.skip(rule, causes.MAJORITY_LOST)
         else:
             self._check_quorum()
@@ -178,10 +178,16 @@ class Liveness(RecoveryChecker):
         return end.time_us >= heal.time_us + heal.quiet_us or bool(self.state.timeline.all(ev.Recovered))
 
     def _is_at_rest(self, heal: ev.Heal, end: ev.QuietEnd) -> bool:
-        """Whether this side of a migration decides at the end, and the operator has stopped restarting its nodes."""
+        """Whether this side of a migration decides at the end, and the operator has stopped restarting its nodes.
+
+        `operator.next` is the step of the migration that is not complete; None if all are. At `AWAIT` the operator only
+        waits for the quorum, so ZooKeeper still decides if the quorum has never had a controller.
+        """
         if not end.operator:
             return True
-        operator, timeline, is_zookeeper = read(Operator, end.operator), self.state.timeline, self.header.mode == ZK
+        operator = read(Operator, end.operator)
+        timeline = self.state.timeline
+        is_zookeeper = self.header.mode == ZK
         if operator.next is None:
             return operator.rolls_back == is_zookeeper
         # The last restart must leave most of the recovery period.
@@ -266,7 +272,9 @@ class Liveness(RecoveryChecker):
             for role, process in (("controller", state.controller), ("broker", state.broker)):
                 if process is None or process.metadata is None:
                     continue
-                who, offset, digest = f"the {role} of node {node}", process.metadata.offset, process.metadata.digest
+                who = f"the {role} of node {node}"
+                offset = process.metadata.offset
+                digest = process.metadata.digest
                 known = bisect_right(self._images, offset, key=lambda image: image.end_offset)
                 if offset < required:
                     what = f"{who} has the metadata only up to offset {offset}. Another node had {required} long before"
@@ -297,7 +305,8 @@ class Liveness(RecoveryChecker):
             self.report_unrecovered(self.BROKER_RULE, f"broker {broker} {what}", *shown, node=broker)
 
     def _check_isr(self, name: str, partition: PartitionMetadata) -> None:
-        rule, cause, leader, isr = ISR, NO_CAUSE, partition.leader, list(partition.isr)
+        rule, cause = ISR, NO_CAUSE
+        leader, isr = partition.leader, list(partition.isr)
         running = [broker for broker in self._survivors.brokers if self._state_of(broker).broker]
         failed = sorted(self._survivors.failed.intersection((*isr, leader)))
         is_moving = bool(self.state.voters.known and (partition.adding or partition.removing))
@@ -332,6 +341,10 @@ class Liveness(RecoveryChecker):
     # --- operations -------------------------------------------------------------------------------------------------
 
     def _check_operations(self, end: Event) -> None:
+        """Report each service that clients tried late in the recovery period and never got, and each unread write.
+
+        A finding gets a `Cause` with a `reason`, and so is tolerated, if it needs a node that has failed permanently.
+        """
         metadata, survivors = self.state.metadata, self._survivors
         names = {key_of(name): name for name in metadata.partitions}
         for operation in self._operations.answered():

@@ -3,6 +3,10 @@
 It differs from `liveness`: the leader is that of the ensemble, and LiveBrokerEventuallyRegistered replaces
 EventuallyUnfenced.
 
+The base class calls these methods once, at the end of the run. `_state_of` gives a server's final state. `_survivors`
+knows the nodes without a permanent fault, and only those must have recovered. `_changed` has the last committed change
+of each partition; one within `GRACE_US` of the end need not have reached the brokers.
+
 *ControllerAvailability.* In ZooKeeper mode, that is the highest epoch that a broker has ever won.
 
 *EventuallyMetadataConverges.* In ZooKeeper mode, each broker's cache must have the committed leader, epochs and ISR of
@@ -56,11 +60,13 @@ class ZkLiveness(Liveness):
         peers = {server: peer for server in servers if (peer := self._state_of(server).zookeeper)}
         leaders = [server for server, peer in peers.items() if peer.state == "leading"]
         epoch = peers[leaders[0]].current_epoch if len(leaders) == 1 else None
-        others = [
-            f"{server} ({peer.state}, epoch {peer.current_epoch})" if peer else f"{server} (not running)"
-            for server in servers
-            if not (peer := peers.get(server)) or peer.state not in _ESTABLISHED or peer.current_epoch != epoch
-        ]
+        others = []
+        for server in servers:
+            peer = peers.get(server)
+            if peer is None:
+                others.append(f"{server} (not running)")
+            elif peer.state not in _ESTABLISHED or peer.current_epoch != epoch:
+                others.append(f"{server} ({peer.state}, epoch {peer.current_epoch})")
         if others:
             who = f"server {leaders[0]} leads" if len(leaders) == 1 else f"the servers {leaders} lead"
             self.report_unrecovered(LEADER_ELECTED, f"{who} the ensemble, and these do not follow: {', '.join(others)}")

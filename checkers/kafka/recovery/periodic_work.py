@@ -3,6 +3,10 @@
 A cluster whose timer was never set, or not set again, looks healthy: it only keeps a lagging follower, or an imbalance,
 for too long. Both rules know the configured period, so their limits are much shorter than those of `during_faults`.
 
+Each checker starts a *clock* when the work becomes due, and stops it when it is done. The base class reports a clock
+that passes its `Deadline`. A `_..._needs` method yields the nodes that must be free of faults for the clock to count,
+or nothing if the work cannot be demanded now.
+
 *LaggingFollowerRemoved.* Example: replica.lag.time.max.ms is 3 s, and the leader checks twice in that time. Follower 2
 lacks a record that was appended at 5 s. By 9.5 s the leader must propose an ISR without it. This needs no controller.
 
@@ -123,6 +127,7 @@ class LaggingFollowers(DeadlineChecker):
         self._may_need_all |= event.name == "min.insync.replicas"
 
     def _shrink_needs(self, clock: Clock) -> Iterator[Needs]:
+        """Demand nothing while a proposal is under way, or while too small an ISR can hold the high watermark."""
         leader = self._leaders[clock.node, clock.key]
         needed = self.state.metadata.credible_min_isr(leader.start.topic_id, leader.start.min_isr or 0)
         replicas = len(leader.start.replicas)
@@ -178,7 +183,8 @@ class PreferredLeaders(DeadlineChecker):
     def _on_claim(self, event: ev.ControllerClaimed | ev.ControllerRenounced | ev.NodeStopped) -> None:
         if isinstance(event, ev.ControllerClaimed):
             is_migration = self.header.mode == MIGRATION
-            self._claims[event.node in self.header.controllers if is_migration else self._quorum_decides] = event
+            is_of_quorum = event.node in self.header.controllers if is_migration else self._quorum_decides
+            self._claims[is_of_quorum] = event
         else:
             self._claims = {side: claim for side, claim in self._claims.items() if claim.node != event.node}
 
@@ -208,7 +214,10 @@ class PreferredLeaders(DeadlineChecker):
         return super().finish()
 
     def _find_electable(self) -> list[tuple[int, str]]:
-        """In ZooKeeper mode, a reassignment suspends balancing, and a broker may lack a share of its partitions."""
+        """Return (preferred replica, partition) for each election that the controller owes.
+
+        In ZooKeeper mode, a reassignment suspends balancing, and a broker may lack a share of its partitions.
+        """
         partitions, brokers = self.state.metadata.partitions, self.state.metadata.brokers
         found = [
             (first, name)

@@ -25,7 +25,11 @@ from fencepost.histories.partition_names import key_of, topic_of
 def waits_for_failed_node(
     state: SharedState, survivors: Survivors, operation: str, key: str, attempts: Attempts, failures: int
 ) -> Cause:
-    """Explain why an operation failed so often, other than by an unavailable partition."""
+    """Explain why an operation failed so often, other than by an unavailable partition.
+
+    `attempts` has the error of the last failure, the attempts that are still `open`, and the replication factor
+    (`replicas`) of a topic's creation. The operations that are `about` the cluster go to the controller.
+    """
     is_waiting = attempts.error == "TIMED_OUT" or bool(attempts.open)
     if operation == "subscribe" and is_waiting:
         # A client waits for a JoinGroup response for max.poll.interval.ms plus 5 s, even from an unreachable broker.
@@ -70,9 +74,11 @@ def blocked_by_transaction(state: SharedState, survivors: Survivors, rule: Rule,
         cause = _why_stuck(state, survivors, timed_out.key, state.needed_by(timed_out), timed_out)
         words = f"A client could not poll until {seconds(timed_out.time_us)}, because it waited for {timed_out.key}"
         found.append(Cause(cause.reason, words, (timed_out.index,)))
+    # Prefer a cause that makes the finding expected.
     return min(found, key=lambda cause: cause.reason is None, default=NO_CAUSE)
 
 
 def _why_stuck(state: SharedState, survivors: Survivors, owner: str, places: list[str], since: Event) -> Cause:
+    """Explain a stuck transactional id (`owner`): its logs have lost its records, or it needs a failed node."""
     loss = loss_behind(state, Subject(places, {owner: NEVER}, since=since.index))
     return first_expected([loss or NO_CAUSE, survivors.stuck_transaction(owner, *places)])

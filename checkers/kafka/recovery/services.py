@@ -225,6 +225,7 @@ class LateOperations(Consumer):
                 self._subscribed.update(event.topics)
 
     def _take_poll(self, invocation: Event, poll: ev.Poll) -> None:
+        """Count a poll against each written partition that is still unread, unless it cannot have got the write."""
         self._consumed.update(poll.records)
         logs = self._state.transaction_logs
         for key, written in self._written.items():
@@ -234,7 +235,8 @@ class LateOperations(Consumer):
             if key in poll.unreached and (client, key) not in self._unreached:
                 self._unreached.add((client, key))
                 continue
-            previous, self._last_polls[client, key] = self._last_polls.get((client, key), 0), invocation.index
+            previous = self._last_polls.get((client, key), 0)
+            self._last_polls[client, key] = invocation.index
             if self._may_be_overtaken(written, previous):
                 continue
             is_held_back = poll.isolation_level == READ_COMMITTED and logs.is_held_back(written, invocation)

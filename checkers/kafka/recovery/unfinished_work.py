@@ -6,7 +6,8 @@ healthy, with a leader and a full ISR.
 *RebalanceCompletes.* A generation does not count if its leader sends nothing any more, because that consumer was closed
 while it waited for the join.
 
-These rules are checked at `quiet-end`. A permanent fault covers only its own node, and the groups whose partition is
+The *heal* ends the faults, except the permanent ones on the nodes `outside`. The recovery period follows it, and these
+rules are checked at its end, `quiet-end`. A permanent fault covers only its own node, and the groups whose partition is
 unavailable without that node.
 """
 
@@ -96,7 +97,7 @@ class UnfinishedWork(RecoveryChecker):
             targets = _targets((one.partition, one.after) for one in changes.partitions if one.after is not None)
             for request in (*self._open.values(), *(request for request, _ in self._acknowledged)):
                 request.targets.update(targets)
-            pending = [one for one in self._acknowledged if not one[0].is_committed(one[1])]
+            pending = [(request, answer) for request, answer in self._acknowledged if not request.is_committed(answer)]
             self.compared(REASSIGNMENT, len(self._acknowledged) - len(pending))
             self._acknowledged = pending
 
@@ -123,12 +124,14 @@ class UnfinishedWork(RecoveryChecker):
                     f"the committed metadata has never had the replicas {request.replicas} for {response.key}, "
                     f"although that reassignment was acknowledged at {seconds(response.time_us)}"
                 )
-                shown, cause = (request.invocation.index, response.index), self._cause(None)
+                shown = (request.invocation.index, response.index)
+                cause = self._cause(None)
                 self.report_unrecovered(REASSIGNMENT, what, *shown, key=response.key, cause=cause)
 
     def _check_coordinators(self, end: Event) -> None:
         timeline = self.state.timeline
-        for load in {(one.node, one.key): one for one in timeline.all(ev.CoordinatorLoaded)}.values():
+        last_loads = {(one.node, one.key): one for one in timeline.all(ev.CoordinatorLoaded)}
+        for load in last_loads.values():
             node, key = load.node, load.key
             self.compared(RESIGNS)
             if timeline.following(load, ev.CoordinatorUnloaded, key=key) or timeline.following(load, ev.NodeStopped):
@@ -159,7 +162,9 @@ class UnfinishedWork(RecoveryChecker):
             else:
                 self.compared(REBALANCE)
                 what = f"group {group} has completed {len(due)} joins since the faults, but never got an assignment"
-                first, last, cause = due[0], due[-1], self._cause(None, self.state.metadata.home(OFFSETS_TOPIC, group))
+                first = due[0]
+                last = due[-1]
+                cause = self._cause(None, self.state.metadata.home(OFFSETS_TOPIC, group))
                 self.report_unrecovered(
                     REBALANCE, what, first.index, last.index, node=last.node, key=group, cause=cause
                 )

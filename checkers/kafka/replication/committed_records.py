@@ -1,5 +1,9 @@
 """Checks that committed records are not lost.
 
+The losses are found by the *ledger*, the checkers' shared copy of all logs. It compares the log with which each leader
+`start`s with the committed records, and queues a `RecordLoss` with its cause. This checker reports those, and at the
+end matches each removed topic with a request.
+
 *LeaderCompleteness.* Example: "p1-7" at offset 9 is below the high watermark of broker 1 in epoch 3, with the ISR {1,
 2}. Broker 2 starts epoch 4 with a log that ends at 9.
 
@@ -113,14 +117,17 @@ class CommittedRecords(BaseChecker):
             )
 
     def _check_removal(self, partition: PartitionLedger) -> None:
-        removal, mode = self.state.metadata.removed.get(partition.topic_id), self.header.mode
+        removal = self.state.metadata.removed.get(partition.topic_id)
+        mode = self.header.mode
         if removal is None or mode == ZK or not self.is_new(partition.topic_id):
             return
         self.compared(LASTS)
-        created, requests = self.state.metadata.created.get(partition.topic_id, 0), self.state.requests
+        created = self.state.metadata.created.get(partition.topic_id, 0)
+        requests = self.state.requests
         request = requests.deletion(partition.topic, partition.topic_id, created, removal)
         applied = self.state.timeline.last(removal.event + 1, MetadataApplied)
         assert applied is not None
+        # A leftover is an unanswered attempt of a request whose retry has already succeeded.
         if (request is not None and not request.is_leftover) or _is_handover(applied):
             return
         earlier = [one for one in requests.deletions(partition.topic) if one.invoked < removal.event]

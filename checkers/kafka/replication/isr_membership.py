@@ -1,5 +1,9 @@
 """Checks the members of each ISR and the leader. A batch of metadata records is checked as a whole.
 
+Two views are compared. `state.metadata` is what the controller has committed. `state.ledger` has each replica's log,
+and what each leader believes: its `isr`, and its `maximal` ISR, which includes pending changes. A log's `outstanding`
+disk faults are those after which it has not grown back to its former `end`.
+
 *OnlyInSyncReplicasJoin.* Example: leader 1 has the high watermark 10 and proposes broker 3, whose log ends at 4.
 Usually broker 3 catches up before this causes harm.
 
@@ -124,7 +128,7 @@ class IsrMembership(BaseChecker):
             key = (partition.name, event.leader_epoch, event.partition_epoch)
             self._proposals.setdefault(key, []).append(event)
             self._in_sync(partition, event)
-        self._superset(partition, event)
+        self._check_superset(partition, event)
 
     # --- leaders --------------------------------------------------------------------------------------------------
 
@@ -142,13 +146,14 @@ class IsrMembership(BaseChecker):
                 (first.index,),
             )
 
-    def _superset(self, partition: PartitionLedger, event: Event) -> None:
+    def _check_superset(self, partition: PartitionLedger, event: Event) -> None:
         state = self.state.metadata.partitions.get(partition.name)
         if state is None:
             return
         for leader in partition.leaders.values():
             if not leader.running or leader.epoch != state.leader_epoch:
                 continue
+            # The leader may know a newer ISR than any controller has reported.
             if leader.partition_epoch is None or leader.partition_epoch > state.partition_epoch:
                 continue
             self.compared(SUPERSET)
@@ -192,6 +197,7 @@ class IsrMembership(BaseChecker):
             reached = max([log.end, *(fault.end for fault in log.outstanding)])
             if node in leader.isr or node == leader.node or reached >= required or log.deleted:
                 continue
+            # ZooKeeper mode: a leader lost this offset and resumed its epoch, so the replicas may differ there.
             if partition.fork_at(reached) is not None:
                 self.withdraw(IN_SYNC, LOST_WITH_LOG)
             elif self.is_new(IN_SYNC, partition.name, node, event.index):
@@ -222,19 +228,19 @@ class IsrMembership(BaseChecker):
             self._leader_in_isr(name, event)
             partition = self.state.ledger.partitions.get(name)
             if not self._with_zookeeper:
-                self._fenced(name, event)
+                self._check_none_fenced(name, event)
             if partition is not None:
                 if not self._with_zookeeper:
                     self._unclean_members(partition, event)
-                self._superset(partition, event)
+                self._check_superset(partition, event)
         for change in changes.partitions:
-            self._empty(change, event)
+            self._check_not_empty(change, event)
             if self._with_zookeeper:
-                self._compared(change, event)
+                self._check_compare_and_set(change, event)
             else:
                 self._stale_proposal(change, event)
 
-    def _compared(self, change: PartitionChange, event: Event) -> None:
+    def _check_compare_and_set(self, change: PartitionChange, event: Event) -> None:
         """Check an ISR change without a new leader epoch. It comes from a leader, so a proposal must match it."""
         before, after = change.before, change.after
         if before is None or after is None or after.leader_epoch != before.leader_epoch or after.isr == before.isr:
@@ -276,7 +282,7 @@ class IsrMembership(BaseChecker):
                 key=key,
             )
 
-    def _empty(self, change: PartitionChange, event: Event) -> None:
+    def _check_not_empty(self, change: PartitionChange, event: Event) -> None:
         before, after = change.before, change.after
         key = key_of(change.partition)
         self.compared(NEVER_EMPTY)
@@ -292,7 +298,7 @@ class IsrMembership(BaseChecker):
                 key=key,
             )
 
-    def _fenced(self, name: str, event: Event) -> None:
+    def _check_none_fenced(self, name: str, event: Event) -> None:
         view = self.state.metadata
         state = view.partitions.get(name)
         topic = topic_of(name)
@@ -331,6 +337,8 @@ class IsrMembership(BaseChecker):
         for node in state.isr:
             log = partition.replica(node)
             for fault in log.outstanding:
+                # The controller learns of the fault only when the broker registers again. A replica is also exempt if a
+                # leader proposed it because of a fetch from before the fault.
                 returned = fault.isr_at_registration is not None or not fault.was_in_isr
                 if not returned or fault.was_last_replica or fault.exempt_in_committed_isr:
                     continue

@@ -336,6 +336,8 @@ class Replication(BaseChecker):
             return
         members: Sequence[int] = state.isr + state.eligible_leader_replicas
         self.compared(CANDIDATES, len(members))
+        # For speed: a replica with the last committed record has them all. That is not enough if some records were
+        # acknowledged without being below the newest leader's high watermark (`acknowledged_only`).
         if not partition.acknowledged_only and not (members := partition.without(partition.committed[-1], members)):
             return
         incomplete = [node for node in members if self._lacks(partition, node)]

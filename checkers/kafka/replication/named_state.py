@@ -125,9 +125,8 @@ class NamedState(BaseChecker):
                 if broker is None or _is_leaving(state, node):
                     continue  # the rules of recovery say whether it must run, and whether the reassignment must end
                 self.compared(EXISTS)
-                lack = (
-                    self._missing_role(name, state, node) if self._has_log(name, node, broker) else "had no open log of"
-                )
+                has_log = self._has_log(name, node, broker)
+                lack = self._missing_role(name, state, node) if has_log else "had no open log of"
                 if lack is None:
                     continue
                 if (reason := self._why_not_due(name, node, end)) is not None:
@@ -161,6 +160,7 @@ class NamedState(BaseChecker):
         return None if is_loaded else "was not the coordinator of"
 
     def _why_not_due(self, name: str, node: int, end: ev.QuietEnd) -> Reason | None:
+        """Return why a broker need not have its log or role at the end of the run, or None if it must."""
         if node in self.state.faults.failed or not self.state.metadata.is_unfenced(node):
             return NODE_MISSING
         if self.state.is_deletion_requested(name):

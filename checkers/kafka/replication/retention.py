@@ -1,5 +1,9 @@
 """Checks what replicas delete from the start of their logs, and what comes of it.
 
+Two events delete records. In a `LogStart`, a replica raises its log start offset, and says `why`. In a `LogReset`, a
+follower discards its whole log and begins again at its leader's start. Both are compared with the checkers' own copy of
+that log (`ReplicaLog`).
+
 *OnlyExpiredPrefixDeleted.* Example: orders has retention.ms=5000. Broker 2 deletes one segment too many, whose newest
 record is 3 s old.
 
@@ -207,6 +211,7 @@ class Retention(BaseChecker):
     def _check_follower(
         self, partition: PartitionLedger, leader: LeaderView, log: ReplicaLog, end: ev.QuietEnd
     ) -> None:
+        """At the end of the run, report a healthy follower that has long been below its leader's log start offset."""
         start, timeline = partition.replica(leader.node).start, self.state.timeline
         if log.end >= start:
             return

@@ -5,6 +5,10 @@ UNKNOWN, although the writes that Fencepost adds after the heal succeed.
 
 In the header, `asked_operations` says what the user's operations are meant to do, each as one of `PURPOSES`.
 `service_operations` counts, by purpose, the added ones.
+
+The *heal* is the event that ends the faults. After it, the history does not show whose an operation is. So a purpose
+counts as tested if an operation that began before the heal succeeded, or if more succeeded than Fencepost has added. A
+*gap* makes the verdict UNKNOWN; a note does not.
 """
 
 from collections import Counter
@@ -46,7 +50,10 @@ class AskedOperations:
     def feed(self, event: Event) -> None:
         """Count an invocation or a completion."""
         if event.type == INVOKE:
-            (self._early.discard if self.is_healed else self._early.add)(event.process)
+            if self.is_healed:
+                self._early.discard(event.process)
+            else:
+                self._early.add(event.process)
         elif isinstance(event, ev.Produce):
             self._count(PRODUCE, event, event.type == OK)
             self._written[event.key] = self._written.get(event.key, False) or event.type != FAIL
@@ -54,7 +61,7 @@ class AskedOperations:
             self._count(POLL, event, event.type == OK and any(event.records.values()))
         elif isinstance(event, ev.Txn):
             self._count(COMMIT, event, event.type == OK)
-            if event.transform:
+            if event.transform:  # consume, transform, produce
                 self._count(PIPELINE, event, event.type != FAIL and bool(event.inputs))
             else:
                 self._count(SEND, event, any(offset is not None for _, _, offset in event.sends))

@@ -67,6 +67,8 @@ class BeyondPromises(BaseChecker):
         for assumption, (start, fault) in self.state.policy.catastrophes.destroyed.items():
             consequence, rules = _CONSEQUENCES[assumption]
             end = self.state.policy.catastrophes.end_of(assumption)
+            # Lost metadata never comes back, but the nodes can agree on one log again (`agreed`). If that log has not
+            # forked, all rules apply from then on. If it has, they apply to the topics that the fork did not touch.
             branches = self.state.branches
             agreed = branches.agreed if end is None and assumption == Assumption.METADATA else None
             if agreed is not None and branches.has_forked:

@@ -21,6 +21,7 @@ class PairedOperations(BaseChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
+        """Only in a simulation without processing times. The histories of earlier releases keep their verdicts."""
         return has_known_timing(header)
 
     def __init__(self, header: Header, state: SharedState) -> None:

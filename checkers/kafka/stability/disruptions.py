@@ -110,7 +110,8 @@ class Disruptions(BaseChecker):
 
     @handles()
     def _on_state(self, event: ev.RaftState | ev.ZkState) -> None:
-        before, self._states[event.node] = self._states.get(event.node), event
+        before = self._states.get(event.node)
+        self._states[event.node] = event
         if before is None or before.state not in _ESTABLISHED or event.time_us - before.time_us < self._election_us:
             self.compared(NEEDLESS)
             return
@@ -182,7 +183,8 @@ class Disruptions(BaseChecker):
         is_deposed = after.leader != before.leader and after.leader != after.replicas[0]
         if not (removed or is_deposed) or self._is_requested(change):
             return
-        name, timeouts = key_of(change.partition), (*self._of_controller, "replica")
+        name = key_of(change.partition)
+        timeouts = (*self._of_controller, "replica")
         if is_deposed and self._is_settled(event, before.leader):
             self._report(
                 event, f"broker {before.leader} lost the leadership of {name}", before.leader, timeouts=timeouts

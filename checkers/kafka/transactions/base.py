@@ -98,7 +98,8 @@ def is_in_memory(header: Header, shared: SharedState, state: State) -> bool:
     That is so if the record was replicated in time, and no leader, ISR or coordinator changed meanwhile. An append that
     has failed stays in the log, but not in memory.
     """
-    shown, limit_us = state.replicated, state.event.timeout_us
+    shown = state.replicated  # the first event in which a high watermark covered the record
+    limit_us = state.event.timeout_us
     if state.name == DEAD:
         limit_us = header.timing.get("request_timeout_us", 0)
     if shown is None or shown.time_us - state.event.time_us >= limit_us:
@@ -113,6 +114,7 @@ def subject_of(state: SharedState, *transactions: Transaction) -> Subject:
     places = [partition for each in transactions for partition in each.partitions]
     if any(each.completion.offsets for each in transactions):
         places.append(OFFSETS_TOPIC)
+    # transactional id -> the index of the event by which these transactions were completely written
     ids: dict[str, int] = {}
     for each in transactions:
         ids[each.id] = max(ids.get(each.id, 0), over_by(state, each))
@@ -127,7 +129,11 @@ def cause_for(header: Header, state: SharedState, subject: Subject) -> Cause:
 
 
 def _real_loss(header: Header, state: SharedState, subject: Subject) -> Cause | None:
-    """A real cluster does not show which records an unclean election took."""
+    """A real cluster does not show which records an unclean election took.
+
+    So any requested unclean election in an involved partition counts. Failing that, name a weak setting with which a
+    failover may have lost records; the finding then stays a violation.
+    """
     involved = {*subject.partitions(state), *([TRANSACTIONS_TOPIC] if subject.ids else ())}
     for election in unclean_elections(state.timeline):
         key = election.asked.key
@@ -158,12 +164,13 @@ def _may_linger(state: SharedState, subject: Subject, end: int) -> bool:
     own = [each for each in state.transactions.all if each.id in subject.ids]
     affected = {each.id for each in own if each.invocation.index < end}
     affected.update(one.key for one in state.timeline.earlier(end, ev.InitTransactions) if one.key in subject.ids)
-    return not affected <= {
-        each.id
-        for each in own
-        if each.completion.type == OK and end < each.invocation.index and each.completion.index < subject.since
-        if each.completion.sends and {*subject.places} <= {*subject_of(state, each).places}
-    }
+    recovered = set()
+    for each in own:
+        is_between = end < each.invocation.index and each.completion.index < subject.since
+        has_committed_records = each.completion.type == OK and each.completion.sends
+        if is_between and has_committed_records and {*subject.places} <= {*subject_of(state, each).places}:
+            recovered.add(each.id)
+    return not affected <= recovered
 
 
 def _index(event: Event | None) -> int:

@@ -7,6 +7,10 @@ Such an error is a violation unless something explains it. There are two explana
 - A partition's leader forgot the producer, or its verification of a batch, after producer.id.expiration.ms.
 
 `shared` is the checkers' common view of the history. Its `timeline` finds events before or after an index.
+
+A `Transaction` is what the client saw: its `invocation`, and its `completion` with the error and the `sends` as
+(partition, record, offset). An `Appended` is a record or a marker in a leader's log. Only a marker has a `verdict`, and
+`previous` is the same producer's entry before it.
 """
 
 from collections.abc import Iterator, Sequence
@@ -30,7 +34,8 @@ def has_lost_id(shared: SharedState, transaction: Transaction, granted: ev.InitT
 
     granted: the producer's initialisation. Losing the id explains no wrong sequence.
     """
-    completion, since = transaction.completion, _held_since(shared, granted)
+    completion = transaction.completion
+    since = _held_since(shared, granted)
     if completion.error == "OUT_OF_ORDER_SEQUENCE_NUMBER" and not completion.fatal:
         return False
     later = [state for state in shared.transaction_logs.states.get(transaction.id, ()) if state.event.index > since]
@@ -178,7 +183,8 @@ def _forgotten_sequence(shared: SharedState, transaction: Transaction, key: str,
 
     This takes protocol version 1, in which the sequence continues from one transaction to the next.
     """
-    timeline, producer = shared.timeline, (transaction.completion.producer_id, transaction.completion.producer_epoch)
+    timeline = shared.timeline
+    producer = (transaction.completion.producer_id, transaction.completion.producer_epoch)
     written = [
         each for each in shared.transaction_logs.effective() if each.partition.key == key and each.producer == producer
     ]
@@ -190,6 +196,7 @@ def _forgotten_sequence(shared: SharedState, transaction: Transaction, key: str,
     for expiry in timeline.later(batch.index, ev.ProducersExpired, key=key):
         is_due = expiry.time_us - batch.time_us + shared.faults.clock_error_us >= expiration_us
         is_before_marker = expiry.index < written[-1].event.index
-        if producer[0] in expiry.producer_ids and expiry.node in leaders and is_due and is_before_marker:
+        is_of_producer = transaction.completion.producer_id in expiry.producer_ids
+        if is_of_producer and expiry.node in leaders and is_due and is_before_marker:
             return expiry
     return None

@@ -30,18 +30,22 @@ class ReplacedProducers(TransactionChecker):
         return bool(self._replaced())
 
     def finish(self) -> Result:
-        visible, replaced = self.state.transactions.visible(), self._replaced()
+        visible = self.state.transactions.visible()  # the records that were read at read_committed
+        replaced = self._replaced()
         self.compared(FENCING, len(replaced))
         for transaction, successor in replaced:
-            did = transaction.completion
-            if (transaction.completion.type == OK and (did.sends or did.offsets)) or any(
-                record in visible for _, record, _ in did.sends
-            ):
+            end = transaction.completion
+            is_acknowledged = end.type == OK and bool(end.sends or end.offsets)  # an empty commit proves nothing
+            was_read = any(record in visible for _, record, _ in end.sends)
+            if is_acknowledged or was_read:
                 self._report(transaction, successor)
         return super().finish() if replaced else self.not_applicable()
 
     def _replaced(self) -> list[tuple[Transaction, Call[ev.InitTransactions]]]:
-        """Return the transactions that were still open when another producer had taken over their id."""
+        """Return the transactions that were still open when another producer had taken over their id.
+
+        A transaction counts as open until `ending_us`, when its application asked to end it.
+        """
         successors = self._successors()
         return [
             (each, successor)

@@ -151,6 +151,8 @@ class Markers(TransactionChecker):
         replicated = [state for state in decisions if state.replicated is not None]
         records = [record for record in marker.open_records() if not record.is_void]
         if replicated and records:
+            # If the last replicated decision was complete before these records began, it does not cover them. The
+            # marker is then a late copy, or it follows a newer decision that is not replicated.
             completed = next(
                 (
                     state

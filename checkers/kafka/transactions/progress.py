@@ -121,7 +121,8 @@ class AfterFaults(TransactionChecker):
 
     def why_stuck(self, ids: list[str], places: list[str], since: Event, until: Event | None = None) -> Cause:
         """Return the loss or the failed nodes that keep these ids from using their coordinators or these partitions."""
-        cause, survivors = self.cause_in(places, ids, since, until), Survivors(self.header, self.state)
+        cause = self.cause_in(places, ids, since, until)
+        survivors = Survivors(self.header, self.state)
         if self.is_real:
             needed = (*places, *map(survivors.seen_home, ids))
             missing = first_expected([survivors.no_majority(), *map(survivors.seen_unavailable, needed)])
@@ -141,6 +142,7 @@ class AfterFaults(TransactionChecker):
     ) -> None:
         """Report a lack of progress, unless a problem of the real run or a replica that it did not show may be why."""
         failed = sorted(self.state.faults.failed.intersection(self.header.brokers))
+        # `seen_home` gives only the topic if no poll of the real brokers has shown its partitions.
         is_unseen = self.is_real and Survivors(self.header, self.state).seen_home(key) == TRANSACTIONS_TOPIC
         if self.is_real and not is_recovery_checked(self.header):
             self.gap(message)
@@ -247,6 +249,7 @@ class TransactionProgress(AfterFaults):
         """Report a final read that stopped before the high watermark, unless a transaction may still be open there."""
         history, read = self.state.transactions, final.call
         writers = [each for each in history.all if partition in each.partitions]
+        # Who wrote the record at which the read stopped? If nobody is known to, any unacknowledged send may have.
         owners = _senders(writers, partition, final.held_at)
         candidates = owners or _senders(writers, partition, (None,))
         is_too_early = any(self._may_be_open(each, final) for each in candidates)
@@ -260,7 +263,8 @@ class TransactionProgress(AfterFaults):
             f"{seconds(read.completion.time_us)}, read_committed could not read past offset {final.stable}, although "
             f"the high watermark was {final.end}.{owner}"
         )
-        shown, ids = list(candidates[0].events if candidates else ()), [each.id for each in candidates or writers]
+        shown = list(candidates[0].events if candidates else ())
+        ids = [each.id for each in candidates or writers]
         since = min([read.invocation, *(each.invocation for each in candidates)])
         self.report_stuck(HANGING, message, read.completion, shown, partition, self.why_stuck(ids, [partition], since))
 

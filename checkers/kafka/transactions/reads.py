@@ -11,6 +11,11 @@ Examples of violations:
 
 A run in which no transaction committed, or nothing was read at read_committed, is no evidence for these rules.
 
+A record is *visible* if some read at read_committed has returned it, and its *writer* is the transaction that sent it.
+That was open until `ending_us`, and its completion is OK (committed), FAIL (it never asked to commit) or indeterminate.
+A *final read* reads a partition at the end of the run, from `start` to the last stable offset (`stable`); `end` is the
+high watermark.
+
 *NoCommittedRecordSkipped*, *TxnAtomicity.* A read is compared only with the records of its own topic, and not with
 those of a deleted one of the same name.
 
@@ -134,7 +139,9 @@ class TransactionReads(TransactionChecker):
             )
 
     def _check_skips(self, visible: dict[str, Read]) -> None:
+        """Check that each read at read_committed has all committed records that any read has shown in its range."""
         history = self.state.transactions
+        # log -> offset -> (a record that is committed or of no transaction, the first read of it)
         committed: dict[str | None, dict[int, tuple[str, Read]]] = {}
         for read in history.reads:
             found = committed.setdefault(self._log_of(read), {})

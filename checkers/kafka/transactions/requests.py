@@ -111,6 +111,7 @@ class TransactionRequests(ExchangeChecker):
             is_loaded = load is not None and state.event.index < load.index
             may_be_pending = may_lag and len(found) == 1
             is_certain = is_loaded or (not may_be_pending and is_in_memory(self.header, self.state, state))
+            # Older states cannot be in memory, unless compaction has removed this one from the node's log.
             if is_certain and state.entry.offset not in log.absent:
                 return found
         return [*found, None]
@@ -154,6 +155,7 @@ class TransactionRequests(ExchangeChecker):
         if request is not None and new.why in ("init", "bump"):
             return _is_initialised(new, old, request)
         if old is None:
+            # Only an id whose first append has failed can expire without an earlier state.
             return new.why == "expired" and new.name == DEAD and new.producer_epoch < 0
         if new.event.timeout_us != old.event.timeout_us:
             return False
@@ -166,6 +168,7 @@ class TransactionRequests(ExchangeChecker):
         if new.producer_id != old.producer_id or {*new.partitions} != {*old.partitions, *added}:
             return False
         if request is None or new.why == "fence":
+            # The coordinator aborts by itself: after a timeout, or for an InitProducerId (id -1 is a new producer).
             may_fence = request is None or _sender(request).id in (-1, old.producer_id)
             is_aborted = old.name == ONGOING and PREPARED.get(new.name) == ABORT
             return may_fence and is_aborted and new.producer_epoch > old.producer_epoch

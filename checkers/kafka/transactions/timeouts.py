@@ -89,12 +89,14 @@ class TransactionTimeouts(AfterFaults):
         words = f"At {seconds(state.event.time_us)} broker {state.event.node}"
         if state.why == "timeout":
             since = state.first_ongoing()
-            limit_us, words = since.event.timeout_us, f"{words} aborted the transaction of {key}"
+            limit_us = since.event.timeout_us
+            words = f"{words} aborted the transaction of {key}"
         else:
             since = before
             while since.previous is not None and (since.why == "expired" or not self._is_in_memory(since)):
                 since = since.previous
-            limit_us, words = self._timing.get("transactional_id_expiration_us", 0), f"{words} expired the id {key}"
+            limit_us = self._timing.get("transactional_id_expiration_us", 0)
+            words = f"{words} expired the id {key}"
         waited_us = state.event.time_us - self._idle_since_us(since, state.why)
         if state.why == "expired" and since is before and since.name in OPEN:
             words = f"{words}, although its state was {since.name}"
@@ -164,6 +166,7 @@ class TransactionTimeouts(AfterFaults):
             return
         self.compared(HANGING)
         timeout_us, interval_us = state.event.timeout_us, self._timing.get(CLEANUP_INTERVAL, 0)
+        # Each added partition writes Ongoing again. The timeout counts from the first such state that is in memory.
         chain = [state]
         while (before := chain[-1].previous) is not None and before.name == ONGOING:
             chain.append(before)
@@ -254,7 +257,9 @@ class TransactionTimeouts(AfterFaults):
     def _check_known(self, record: Appended) -> None:
         """Check that the coordinator knows of a record whose transaction is still open at the end of the history."""
         self.compared(HANGING)
-        logs, removed, partition = self.state.transaction_logs, self.state.metadata.removed, record.partition
+        logs = self.state.transaction_logs
+        removed = self.state.metadata.removed
+        partition = record.partition
         key = logs.ids.get(record.producer_id, "")
         state = logs.last_committed_state(key)
         is_open = state is not None and state.producer_id == record.producer_id and state.name in OPEN
@@ -269,7 +274,8 @@ class TransactionTimeouts(AfterFaults):
             f"A transaction of producer {record.producer_id} hangs in {partition.key} from offset "
             f"{first.entry.offset}: its coordinator {known}, so no marker will end it"
         )
-        end, shown = self.state.faults.end or record.event, [one.event.index for one in (first, state) if one]
+        end = self.state.faults.end or record.event
+        shown = [one.event.index for one in (first, state) if one]
         cause = self.cause_in([partition.key], [key], first.event)
         self.report(HANGING, message, end, shown, key=partition.key, cause=cause, decisive=first.event)
 

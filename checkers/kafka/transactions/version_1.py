@@ -10,6 +10,10 @@ transaction, and aborts the records that it has written so far.
 A finding's `Subject` names its transactional ids and the range of events that it rests on. Each `_late_...` function
 finds one kind of delayed request in a simulated run, and yields its event with a clause for the message. The first such
 event within the subject's range is the evidence.
+
+A `Transaction` is what the client saw; it asked to end it at `ending_us`, in the way that `completion.end` names.
+`logs` has what the brokers wrote: the coordinators' `states`, and the records and markers of partitions
+(`effective()`). Only a marker has a `verdict`, and its `open_records()` are those that it ends.
 """
 
 from collections.abc import Iterator, Sequence
@@ -49,6 +53,7 @@ def known_flaw(state: SharedState, subject: Subject, is_real: bool) -> Cause | N
         )
     )
     for late, what in evidence:
+        # The range ends when the damage has shown, or when the last of the subject's transactions is over.
         if subject.since <= late.index < min(subject.shown_by, max(subject.ids.values())):
             words = f"This fits {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}"
             return Cause(explanation=words, events=(late.index,), is_flaw=True)

@@ -66,13 +66,14 @@ class ZooKeeperStats(BaseChecker):
             self._check(event, "mzxid", event.mzxid, "data", self._data[path])
 
     def _check(self, event: ev.ZkAnswered, name: str, shown: int | None, what: str, known: tuple[int, int]) -> None:
-        if shown is not None and shown < known[0] <= event.zxid:
+        changed_zxid, changed_in = known
+        if shown is not None and shown < changed_zxid <= event.zxid:
             self.report(
                 CURRENT,
                 f"At {seconds(event.time_us)} a response at zxid {event.zxid:#x} showed {event.path} with "
-                f"the {name} {shown:#x}, although its {what} had changed at {known[0]:#x}",
+                f"the {name} {shown:#x}, although its {what} had changed at {changed_zxid:#x}",
                 event,
-                (known[1],),
+                (changed_in,),
             )
 
 

@@ -3,6 +3,8 @@
 A controller's election raises /controller_epoch, and each of its writes is conditional on the version that this znode
 got then. All writes of epoch e must therefore come before the transaction that began epoch e + 1.
 
+Events give their place in ZooKeeper's log as an offset: each zxid has a range of `RECORDS_PER_TRANSACTION` offsets.
+
 *ZkWriteFencing.* Example: controller 1 claims epoch 3 and is paused. /controller is deleted, and controller 2 claims
 epoch 4 in transaction 900. Controller 1 resumes, and its change of orders-0 becomes transaction 905.
 
