@@ -77,6 +77,7 @@ def linearizable(
         for place, part in enumerate(paced(parts, budget.spend)):
             probe = chosen.probe(part, _PROBE_WORK * part.size) if part.size < _SMALL_PART else Progress.RUNNING
             if probe is Progress.REJECTED:
+                # The verdict is known. The other parts and the counterexample are computed only if the caller asks.
                 left += parts[place:]
                 return Analysis(
                     INVALID, len(given), partial(_check_parts, parts, left, chosen, model, budget, specialised)
@@ -84,7 +85,7 @@ def linearizable(
             if probe is not Progress.ACCEPTED:
                 left.append(part)
     except Exhausted as exhausted:
-        undecided = Undecided(None, len(given), 0, 0, str(exhausted))
+        undecided = Undecided(part=None, operations=len(given), placed=0, explored=0, reason=str(exhausted))
         return Analysis(UNKNOWN, len(given), AnalysisDetails([], [undecided], 0, chosen.name))
     findings = _check_parts(parts, left, chosen, model, budget, specialised)
     evidence = Evidence(gaps=[findings.undecided[0].reason]) if findings.undecided else _SEARCHED
@@ -140,6 +141,7 @@ def _check_parts(
             portfolio.round()
     except Exhausted as exhausted:
         limit = str(exhausted)
+    # If the budget did not run out, a part is undecided only because its searches were dropped to save memory.
     limit = limit or f"the memory limit of {budget.memory_bytes or 0:,} bytes"
     findings = AnalysisDetails([], [], explored, engine.name)
     engines: dict[str, None] = {}
@@ -151,6 +153,11 @@ def _check_parts(
 
 
 def _report(task: PartSearch, found: PartOutcome | None, model: Model, limit: str, findings: AnalysisDetails) -> None:
+    """Add the result of one part to the findings. `found` is that of the near-linear checker, if it has decided.
+
+    A search's counterexample is preferred, because it shows more. `task.by` is the search that decided, and
+    `task.refuter` one that proved the part invalid without finding a linearization of the prefix.
+    """
     part = task.part
     findings.explored += task.explored
     failed_search = task.by if task.decided is Progress.REJECTED else task.refuter

@@ -1,4 +1,4 @@
-"""The compiled engine: the searches of `pure/`, written in C (`native/`).
+"""Loads the C extension (`native/`) that searches for linearizations, a faster version of the searches in `pure/`.
 
 It is optional. Without a C compiler the package installs without it, and `is_available` returns False. With
 `FENCEPOST_PURE=1` in the environment, the engine `auto` does not use it.
@@ -39,6 +39,12 @@ def is_wanted() -> bool:
 
 
 def _parts(operations: Any, model: Model, per_key: bool, spend: Spend) -> list[SearchablePart]:
+    """Split a history into parts that are checked separately, usually one for each key.
+
+    Calls from C into the Python model are slow, so two are avoided unless the model overrides the inherited methods.
+    `effect` describes an operation for all states at once, in place of a call of `step` for each state. With
+    `by_key`, C reads an operation's key in place of calling `partition`.
+    """
     kind = type(model)
     hints = "step", "readonly", "overwrites"
     has_plain_effects = all(getattr(kind, name, None) is getattr(EffectModel, name) for name in hints)
@@ -49,10 +55,19 @@ def _parts(operations: Any, model: Model, per_key: bool, spend: Spend) -> list[S
 
 
 def _probe(part: Any, work: int) -> Progress:
+    """Try to decide a part with a short depth-first search of about `work` configurations."""
     return part.probe(work)  # type: ignore[no-any-return]
 
 
-#: The kinds of search are numbered as in native/search.h.
+#: The kinds of search are numbered as in native/search.h. The time limit is checked after each `slice_work`.
 ENGINE = SearchEngine(
-    "compiled", _parts, _probe, 2000, strategies(*(methodcaller("search", kind) for kind in range(3)))
+    name="compiled",
+    parts=_parts,
+    probe=_probe,
+    slice_work=2000,
+    strategies=strategies(
+        depth_first=methodcaller("search", 0),
+        possible_states=methodcaller("search", 1),
+        lookahead_search=methodcaller("search", 2),
+    ),
 )

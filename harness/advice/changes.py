@@ -35,7 +35,7 @@ BROKERS, CONTROLLERS, ZOOKEEPERS, PLACEMENT = "brokers", "controllers", "ZooKeep
 #: The settings that give new topics their replicas.
 FACTORS = (REPLICATION, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION)
 #: With three replicas and a minimum of two, one broker can fail while writes continue.
-_THREE = 3
+_SAFE_COUNT = 3
 
 #: What a change costs in normal operation, which a simulated failure does not show.
 PRICES = {
@@ -83,28 +83,32 @@ def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, .
         return _of_transaction_log(subject)
     spec, config = subject.spec, config_of(subject.spec)
     shape, kafka, producer = spec.shape, config.kafka, config.producer
-    replicas = min(_THREE, shape.brokers)
+    replicas = min(_SAFE_COUNT, shape.brokers)
     minimum = min(int(subject.setting(MIN_ISR)), kafka.min_insync_replicas)
     quorum, members = (ZOOKEEPERS, shape.zookeepers) if spec.mode != "kraft" else (CONTROLLERS, shape.controllers)
+    # The flush intervals of the topic and of the brokers that do not sync every write.
     flushes = {subject.setting(FLUSH, "flush.messages"), config.properties[FLUSH]} - {"1"}
     numbers = ((OFFSETS_REPLICATION, kafka.offsets_topic_replication_factor), (REPLICATION, subject.replicas))
     may_duplicate = not producer.enable_idempotence and producer.retries > 0
-    larger = (
-        more_brokers(subject, _THREE),
-        *(Change(name, str(_THREE), str(now)) for name, now in numbers if now < _THREE),
+    for_three_brokers = (
+        more_brokers(subject, _SAFE_COUNT),
+        *(Change(name, str(_SAFE_COUNT), str(now)) for name, now in numbers if now < _SAFE_COUNT),
         *([Change(MIN_ISR, "2", str(minimum))] if minimum < 2 else []),
     )
     retention = spec.properties.get(RETENTION, str(DEFAULT_RETENTION_MINUTES))
+    # Each entry is (whether the cluster has this weakness, the changes that remove it).
     candidates: list[tuple[bool, tuple[Change, ...]]] = [
         (producer.acks != "all", (Change("acks", "all", producer.acks),)),
         (may_duplicate and release.version >= (0, 11), (Change("enable.idempotence", "true", "false"),)),
         (subject.is_unclean or kafka.unclean_leader_election_enable, (Change(UNCLEAN, "false", "true"),)),
+        # Offsets must outlast the simulated pause of a consumer group.
         (int(retention) <= PAUSE_MINUTES, (Change(RETENTION, str(DEFAULT_RETENTION_MINUTES), retention),)),
+        # These two are set only if the real replicas are crowded into one rack.
         (bool(subject.racks or subject.offsets_racks), (Change(PLACEMENT, "over all racks", "uneven"),)),
         *((now < replicas, (Change(name, str(replicas), str(now)),)) for name, now in numbers),
         (minimum < replicas - 1, (Change(MIN_ISR, str(replicas - 1), str(minimum)),)),
-        (shape.brokers < _THREE, larger),
-        (members < _THREE, (Change(quorum, str(_THREE), str(members)),)),
+        (shape.brokers < _SAFE_COUNT, for_three_brokers),
+        (members < _SAFE_COUNT, (Change(quorum, str(_SAFE_COUNT), str(members)),)),
         (release.can_have_elr and not kafka.eligible_leader_replicas_enable, (Change(ELR, "true", "false"),)),
         (bool(flushes), (Change(FLUSH, "1", min(flushes, default="")),)),
     ]
@@ -124,7 +128,7 @@ def more_brokers(subject: Subject, wanted: int) -> Change:
 
 def _of_transaction_log(subject: Subject) -> list[tuple[Change, ...]]:
     """Only its own settings. The other topics have the changes that concern the whole cluster."""
-    replicas = min(_THREE, subject.spec.shape.brokers)
+    replicas = min(_SAFE_COUNT, subject.spec.shape.brokers)
     wanted = (
         (TRANSACTIONS_REPLICATION, replicas, subject.replicas),
         (TRANSACTIONS_MIN_ISR, replicas - 1, subject.minimum),
@@ -140,7 +144,7 @@ def changed(subject: Subject, changes: Iterable[Change]) -> Subject:
             subject = replace(subject, racks=(), offsets_racks=())
         elif not change.is_setting:
             subject = _with_nodes(subject, name, int(change.value))
-        elif name == TRANSACTIONS_REPLICATION:
+        elif name == TRANSACTIONS_REPLICATION:  # __transaction_state is simulated as an ordinary topic
             subject = replace(subject, spec=replace(spec, properties={**spec.properties, REPLICATION: change.value}))
         elif name == TRANSACTIONS_MIN_ISR:
             subject = replace(subject, spec=replace(spec, topic_config={**spec.topic_config, MIN_ISR: change.value}))

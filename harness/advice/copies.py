@@ -37,6 +37,7 @@ class Copies:
         if isinstance(event, LogAppend):
             for record in event.records:
                 self._held.setdefault(_name(record), {})[event.node] = event.time_us
+            # Remembered for acks=0, where a producer reports success even if no leader received the record.
             if event.role == LEADER:
                 self._written.update(event.records)
         elif isinstance(event, Produce) and event.type == OK:
@@ -72,6 +73,7 @@ class Copies:
 
     def only_in_page_cache(self, broker: int) -> set[str]:
         """Return which of the last acknowledged record and the last commit the broker has not synced yet."""
+        # The simulated kernel has written back everything that is older than this, even without an fsync.
         since_us = self._cluster.now_us - self._cluster.simulation.physics.dirty_expire_us
         recent = {
             record

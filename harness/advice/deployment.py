@@ -37,7 +37,7 @@ _OF_ZOOKEEPER = (FactName.ENSEMBLE, FactName.ZOOKEEPER_STORAGE)
 #: With these, the input cannot show machines or ZooKeeper's files, so the usual deployment is assumed.
 _PLAIN = (Platform.HOSTS, Platform.RUNNING)
 #: A fact -> (the finding, the remedy) if no reader has shown it.
-_SILENCE = {
+_IF_NOT_SHOWN = {
     **dict.fromkeys(_OF_ZOOKEEPER, ("ZooKeeper's files are not given", "give them too")),
     **dict.fromkeys(
         (FactName.STORAGE, FactName.MACHINES, FactName.DISKS, FactName.NO_OTHER_TOPICS),
@@ -84,11 +84,12 @@ def deployment_of(
         *_of_quorum(description, spec),
         *_of_topics(description, typed),
     ]
+    # Separate machines imply separate disks, unless a volume is shared.
     if FactName.MACHINES in vouched and not any(site.disk is Disk.SHARED for site in sites):
         vouched = {*vouched, FactName.DISKS}
     facts: list[Fact] = []
     for name in _needed(description, on_zookeeper):
-        finding, remedy = _SILENCE[name]
+        finding, remedy = _IF_NOT_SHOWN[name]
         own = [fact for fact in found if fact.name is name] or [without_source(name, finding, "", remedy)]
         own = merged_facts(_qualified(fact, description.platform) for fact in own)
         failing = sorted((fact for fact in own if not fact.holds), key=lambda fact: fact.holds is None)
@@ -119,6 +120,7 @@ def _qualified(fact: Fact, platform: Platform) -> Fact:
 def _of_quorum(description: Description, spec: RunSpec) -> list[Fact]:
     """The facts of controllers or ZooKeeper servers that no container or chart describes."""
     facts = [fact for file in description.zookeeper_files for fact in file_facts(file, spec.shape.zookeepers)]
+    # The files deploy only brokers, so nothing is known of the quorum's machines.
     if description.sites and not any(site.is_voter for site in description.sites):
         whose, names = "the controllers", [FactName.STORAGE]
         if spec.mode != "kraft":
@@ -137,7 +139,10 @@ def _of_quorum(description: Description, spec: RunSpec) -> list[Fact]:
 
 
 def _usual_machines(description: Description, site: Site) -> Fact | None:
-    """Rack awareness says nothing of nodes that are no brokers, or that must stay in one zone."""
+    """Return the assumption that a site's nodes have their own machines, or None if nothing supports it.
+
+    Rack awareness supports it, except for nodes that are no brokers or that must stay in one zone.
+    """
     is_in_one_zone = any(label.endswith("/zone") and len(values) == 1 for label, values in site.allowed.items())
     if description.platform in _PLAIN:
         return assumed(FactName.MACHINES, "each node has its own machine")
@@ -162,6 +167,7 @@ def _of_topics(description: Description, typed: Sequence[Property]) -> list[Fact
 
 
 def _of_creation(broker: list[Property], platform: Platform) -> Fact:
+    """Return whether the described topics are the only ones. They are not if this broker creates topics on use."""
     item = {one.name: one for one in broker}.get(AUTO_CREATE, Property(AUTO_CREATE, "true", ""))
     fact = shown(FactName.NO_OTHER_TOPICS, f"{AUTO_CREATE} is false", item.origin)
     if item.value.lower() != "false":

@@ -33,7 +33,7 @@ class Waits(NamedTuple):
 
 
 def waits_of(spec: RunSpec, config: EffectiveConfig) -> Waits:
-    """Return the limits for this cluster and its clients."""
+    """Return the limits for this cluster and its clients. Factors such as 5/4 add a margin to a timeout."""
     kafka, zookeeper = config.kafka, config.zookeeper
     if spec.mode == "zk":
         # ZooKeeper expires sessions at its next tick.
@@ -42,6 +42,7 @@ def waits_of(spec: RunSpec, config: EffectiveConfig) -> Waits:
     else:
         detect_us = kafka.broker_session_timeout_us * 5 // 4
         election_us = 2 * (kafka.controller_quorum_fetch_timeout_us + kafka.controller_quorum_election_timeout_us)
+    # A leader checks its ISR every half of replica.lag.time.max.ms, so removing a follower takes up to 1.5 of it.
     brokers_us = max(kafka.replica_lag_time_max_us * 3 // 2, kafka.controller_socket_timeout_us)
     clients_us = max(config.client.request_timeout_us, config.producer.request_timeout_us) * 4 // 3
     step_us = max(detect_us // 10, 20 * physics(spec.profile).fsync_latency_us)
@@ -52,6 +53,7 @@ def waits_of(spec: RunSpec, config: EffectiveConfig) -> Waits:
 def longest_outages_us(found: Iterable[Outage], acks: str) -> tuple[int, int]:
     """Return the longest time without writes to the partition, and the longest in which groups could not commit."""
     found = list(found)
+    # acks=all needs enough in-sync replicas (WRITES). Other producers only need a leader.
     needed = WRITES if acks == "all" else LEADER
     return (
         _longest_us(outage for outage in found if (outage.what, outage.key) == (needed, PARTITION)),

@@ -41,8 +41,9 @@ class Driver:
 
     def _on_event(self, event: Event) -> None:
         if event.type in COMPLETIONS and event.process is not None:
+            # As in Jepsen, a client's process number grows by the number of clients after an indeterminate result.
             self.answers[event.process % len(self.answers)].append(event)
-            self.cluster.simulation.scheduler.stopped = True
+            self.cluster.simulation.scheduler.stopped = True  # so that `wait` checks its condition at once
         elif event.type == FAULT and event.error is not None:
             self.skipped.append(f"{event.f} was not injected: {event.error}")
 
@@ -92,6 +93,7 @@ class Driver:
         """Begin faults at once. Each has a `kind` and a `target`. Returns their numbers, for `repair`."""
         numbers = list(range(len(self._faults), len(self._faults) + len(faults)))
         for fault in faults:
+            # "asked" forces the fault, even if it destroys the last copy of committed data.
             self._faults.append({**fault, "at_us": self.now_us + 1, "duration_us": _OPEN_END_US, "asked": True})
             injector = Injector(
                 self.cluster,
@@ -100,13 +102,13 @@ class Driver:
             )
             injector.start()
             self._injectors.append(injector)
-        self.sleep(2)
+        self.sleep(2)  # the faults begin after 1 microsecond
         return numbers
 
     def repair(self, number: int) -> None:
         """End a fault."""
         self._faults[number]["duration_us"] = self.now_us - self._faults[number]["at_us"]
-        self._injectors[number].leave_out(0)
+        self._injectors[number].leave_out(0)  # ends the only fault of this injector
 
     def spec(self) -> RunSpec:
         """The run so far as a complete spec. All faults must be repaired."""

@@ -127,20 +127,22 @@ _FLAWS = (
         "kraft",
         "a deposed coordinator acknowledges a commit that is lost (a fix exists: see your release notes)",
         _has_replicated_offsets,
-        (4, 0),
+        first=(4, 0),
     ),
-    _Flaw("LATE-ALTER-PARTITION", "kraft", _LATE_ISR, _is_replicated, (3, 3), seen=((3, 9), (4, 0), (4, 1), (4, 4))),
-    _Flaw("LATE-ALTER-PARTITION", "zk", _LATE_ISR, _is_replicated, (3, 3), seen=()),
+    _Flaw(
+        "LATE-ALTER-PARTITION", "kraft", _LATE_ISR, _is_replicated, first=(3, 3), seen=((3, 9), (4, 0), (4, 1), (4, 4))
+    ),
+    _Flaw("LATE-ALTER-PARTITION", "zk", _LATE_ISR, _is_replicated, first=(3, 3), seen=()),
     _Flaw("KAFKA-17754", "kraft", _LATE_END, _has_old_transactions),
-    _Flaw("KAFKA-17754", "zk", _LATE_END, _has_old_transactions, (0, 11)),
+    _Flaw("KAFKA-17754", "zk", _LATE_END, _has_old_transactions, first=(0, 11)),
     _Flaw("TXN-UNREPLICATED-DECISION", "kraft", _TORN, _has_replicated_transactions, seen=((4, 4),)),
-    _Flaw("TXN-UNREPLICATED-DECISION", "zk", _TORN, _has_replicated_transactions, (0, 11), seen=()),
+    _Flaw("TXN-UNREPLICATED-DECISION", "zk", _TORN, _has_replicated_transactions, first=(0, 11), seen=()),
     _Flaw(
         "LATE-GROUP-HEARTBEAT",
         "kraft",
         "a late heartbeat gives a partition to two members of a group",
         _has_consumer_protocol,
-        (4, 0),
+        first=(4, 0),
         seen=((4, 4),),
     ),
     _Flaw(
@@ -148,7 +150,7 @@ _FLAWS = (
         "kraft",
         "a partition without a leader stays offline if min.insync.replicas is changed",
         _has_elr,
-        (4, 0),
+        first=(4, 0),
         seen=((4, 1), (4, 4)),
     ),
     _Flaw(
@@ -157,7 +159,7 @@ _FLAWS = (
         "a partition that is reassigned to fewer replicas than min.insync.replicas stays offline after a crash, and "
         "loses its records if a removed replica is added again",
         _has_elr,
-        (4, 0),
+        first=(4, 0),
         seen=((4, 4),),
     ),
     _Flaw(
@@ -174,7 +176,7 @@ _FLAWS = (
         "kraft",
         "removing the active controller can block the quorum permanently",
         _has_dynamic_quorum,
-        (3, 9),
+        first=(3, 9),
         seen=((4, 0), (4, 1)),
     ),
     _Flaw(
@@ -182,7 +184,7 @@ _FLAWS = (
         "kraft",
         "combined nodes that restart one after the other can keep each other out",
         _has_long_combined_sessions,
-        (4, 0),
+        first=(4, 0),
         seen=(),
     ),
     _Flaw(
@@ -205,7 +207,7 @@ _FLAWS = (
         "zk",
         "a lost answer of ZooKeeper blocks changes of an ISR",
         _is_replicated,
-        (2, 7),
+        first=(2, 7),
         seen=((3, 9),),
     ),
     _Flaw(

@@ -38,9 +38,12 @@ class _Guarantees(ClientGuarantees):
     def check_writes(self, partitions: Sequence[Partition]) -> dict[Partition, Losses]:
         own = [partition for partition in partitions if partition.key == PARTITION]
         for partition in own:
+            # The base class reports a record as lost only if a final read covered the whole log, and the record's send
+            # has a `promise`: an answer that guarantees durability. So give it both.
             for log in partition.finals:
                 log.is_whole = True
             for send in partition.sends:
+                # The ledger knows what leaders appended. With acks=0 a record may never have reached one.
                 if send.is_acknowledged and self.state.ledger.written(PARTITION, send.records[0]):
                     send.promise = send.promise or send.answer
         found = super().check_writes(partitions)
@@ -59,6 +62,7 @@ def check_guarantees(header: dict[str, Any], events: Sequence[Event]) -> Finding
     broken = {violation.rule for violation in own if violation.key != OFFSETS_PARTITION}
     lost = [missing.send.records[missing.place] for one in losses for missing in one.lost]
     gaps = [f"{result.checker}: {gap}" for result in results for gap in result.gaps]
+    # Finding no loss proves nothing if no record was compared, or if another guarantee was broken.
     if not lost and not any(one.compared for one in losses):
         gaps.append("the checker of client guarantees compared no record")
     if not lost:

@@ -77,6 +77,7 @@ class Search:
                 if not is_for_duplicates:
                     waiting.append(candidate)
                 continue
+            # Keep only those waiting candidates without which the result would be worse.
             with_it = needed(waiting, partial(self._reaches, applied, candidate, better))
             waiting = [other for other in waiting if other not in with_it]
             # A later change of the same setting replaces an earlier one.
@@ -145,6 +146,7 @@ def _flat(groups: Sequence[tuple[Change, ...]]) -> list[Change]:
 
 
 def _losses(row: RowResult) -> tuple[DataLoss, DataLoss]:
+    """Return how badly records and committed offsets were lost. KEPT is 0, and higher values are worse."""
     return row.records, row.offsets or DataLoss.KEPT
 
 
@@ -152,7 +154,7 @@ def _is_better(after: RowResult, before: RowResult) -> bool:
     """Whether less is lost, or as much without duplicates. An unknown outcome is never better."""
     if after.verdict == UNKNOWN or any(new > old for new, old in zip(_losses(after), _losses(before), strict=True)):
         return False
-    return _losses(after) != _losses(before) or after.duplicates < before.duplicates
+    return _losses(after) != _losses(before) or (before.duplicates and not after.duplicates)
 
 
 def _compare(step: tuple[Change, ...], state: Table, better: Table, before: Table, after: Table) -> Improvement:
@@ -164,13 +166,13 @@ def _compare(step: tuple[Change, ...], state: Table, better: Table, before: Tabl
     both = [(name, before[name], row) for name, row in after.items() if name in before]
     less_lost = [name for name, row in better.items() if _losses(row) != _losses(state[name])]
     return Improvement(
-        step,
-        tuple(name for name in less_lost if not better[name].loss),
-        {name: _milder(better[name], state[name]) for name in less_lost if better[name].loss},
-        tuple(name for name, row in better.items() if row.duplicates < state[name].duplicates),
-        tuple(name for name, old, new in both if _stops(old.writes_us, new.writes_us)),
-        tuple(name for name, old, new in both if _stops(old.groups_us, new.groups_us)),
-        {
+        changes=step,
+        saves=tuple(name for name in less_lost if not better[name].loss),
+        softens={name: _milder(better[name], state[name]) for name in less_lost if better[name].loss},
+        deduplicates=tuple(name for name, row in better.items() if state[name].duplicates and not row.duplicates),
+        stops_writes=tuple(name for name, old, new in both if _stops(old.writes_us, new.writes_us)),
+        stops_groups=tuple(name for name, old, new in both if _stops(old.groups_us, new.groups_us)),
+        slows={
             name: new.writes_us
             for name, old, new in both
             if old.writes_us is not None

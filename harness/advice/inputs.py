@@ -32,6 +32,7 @@ def subjects_of(
 ) -> list[Subject]:
     """The groups of the user's topics, weakest first, then those of the internal topics that clients need.
 
+    weak: the partitions that are out of sync or badly spread over racks.
     clients: the producers' and the consumers' properties.
     """
     internal = {topic.name: topic for topic in description.topics if topic.name in INTERNAL_TOPICS}
@@ -49,6 +50,7 @@ def subjects_of(
 
 
 def _limited(subject: Subject, limits: Limits) -> Subject:
+    """Attach what a hosted service does not let the user change, also to the subject's fully in-sync variant."""
     return replace(subject, limits=limits, repaired=subject.repaired and _limited(subject.repaired, limits))
 
 
@@ -77,16 +79,22 @@ def circumstances_of(
     given = (*of_nodes, *description.unmodelled, *description.zookeeper_properties, *topics.items.values())
     partly_shown = (topic.name for topic in description.topics if 0 < len(topic.placement) < (topic.partitions or 0))
     return Circumstances(
-        release.version,
-        tuple(dict.fromkeys(item.name for item in given if is_unmodelled(item))),
-        has_consumers,
-        tuple(partly_shown),
-        release.source is None and _has_only_the_brokers_minimum(description),
+        version=release.version,
+        unmodelled=tuple(dict.fromkeys(item.name for item in given if is_unmodelled(item))),
+        has_consumers=has_consumers,
+        partly_shown=tuple(partly_shown),
+        # A release without a source is only our default, so it does not say whose min.insync.replicas counts.
+        is_minimum_unsure=release.source is None and _has_only_the_brokers_minimum(description),
     )
 
 
 def _has_only_the_brokers_minimum(description: Description) -> bool:
-    """Whether the minimum is above 1 in the files of KRaft brokers, and nothing else shows it or says whose counts."""
+    """Whether only the files of KRaft brokers show a min.insync.replicas above 1.
+
+    With eligible leader replicas (ELR), the default from Kafka 4.1, the controllers' value counts instead. There is
+    no doubt if running brokers reported the value, if every topic has its own, or if the files say whether ELR is
+    on.
+    """
     nodes = [values_of(properties) for _, properties in description.nodes]
     is_shown = description.is_reported or (
         any(topic.name == OFFSETS_TOPIC for topic in description.topics)

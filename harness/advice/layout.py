@@ -55,7 +55,12 @@ class Layout:
 
 
 def layout_of(subject: Subject) -> Layout:
-    """Reduce the subject's cluster to its quorum and the brokers that hold the partition or the group's offsets."""
+    """Reduce the subject's cluster to its quorum and the brokers that hold the partition or the group's offsets.
+
+    subject: a group of topics with equal settings. Its `spec.shape` has the nodes and racks of the user's cluster.
+    Its `racks` and `offsets_racks` are empty, unless real replicas are crowded into one rack: then they name that
+    rack once for each such replica.
+    """
     spec, shape = subject.spec, subject.spec.shape
     kafka = config_of(spec).kafka
     voters = shape.controller_ids() if shape.combined and spec.mode == "kraft" else ()
@@ -67,6 +72,7 @@ def layout_of(subject: Subject) -> Layout:
     factor = kafka.offsets_topic_replication_factor
     offsets = _place(factor, preferred, racks, subject.offsets_racks) if factor <= shape.brokers else []
     at_least_two = _place(min(2, shape.brokers), preferred, racks, ())
+    # The ids of the brokers to simulate. A broker's index in this list is its position.
     kept = list(dict.fromkeys((*replicas, *offsets, *voters, *at_least_two)))
     if voters:
         dedicated = 0

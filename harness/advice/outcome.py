@@ -1,4 +1,7 @@
-"""What one simulated failure did to the data and to the service."""
+"""What one simulated failure did to the data and to the service.
+
+`fencepost advise` gets one `FailureOutcome` from each run, and shows the worst for each kind of failure.
+"""
 
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
@@ -27,6 +30,8 @@ class DataLoss(IntEnum):
 class FailureOutcome:
     """The result of one run. Times are virtual microseconds.
 
+    evidence: what the run checked, and its gaps: the reasons why finding no loss would prove nothing.
+    away: statistics of all its outages.
     offsets: None if no offset was committed.
     writes_us, groups_us, controller_us: the longest downtime; None if it was not measured.
     copies: the fewest brokers that held a record when it was acknowledged.

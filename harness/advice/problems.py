@@ -35,6 +35,7 @@ from fencepost.model.configuration.cluster.precedence import (
 from fencepost.model.configuration.cluster.unmodelled import PLACEMENT_OF_TRANSACTIONS, UNMODELLED, Reach
 
 _ALL = frozenset(ROWS)
+#: What a setting that the model lacks can affect -> the rows that cannot pass with it.
 _ROWS_OF = {
     Reach.DISKS: LOSING_DISKS,
     Reach.SURVIVAL: _ALL,
@@ -156,6 +157,11 @@ def _not_given(subject: Subject, known: Circumstances) -> Iterator[Problem]:
 
 
 def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: Table) -> Iterator[Problem]:
+    """Yield the gravest problem of the user's topics, if they have one.
+
+    state: the numbers of `assigned` and `in_sync` replicas, and min.insync.replicas as `minimum`. From Kafka 3.7
+    (MIN_ISR_CAPPED), a minimum above the number of replicas counts as that number.
+    """
     factor, minimum = setting_names(subject)
     names, brokers = some(subject.topics) if subject.topics else "a new topic", subject.spec.shape.brokers
     replicas = factor if subject.is_transaction_log or not subject.topics else "the replication factor"

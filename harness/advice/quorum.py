@@ -1,4 +1,8 @@
-"""The KRaft voters or ZooKeeper servers of a run, after some of them have lost their disks."""
+"""Tests whether KRaft voters or ZooKeeper servers lose the metadata after a majority has lost its disks.
+
+If two of three members return empty at the same time, they can elect one of themselves, and all topics are gone.
+`fencepost advise` provokes this worst case in a simulated cluster.
+"""
 
 from collections.abc import Sequence
 
@@ -25,6 +29,8 @@ def leader_has_topic(cluster: SimulatedCluster, topic: str) -> bool | None:
 def return_together(driver: Driver, waits: Waits, faults: Sequence[int], running: Sequence[int], topic: str) -> bool:
     """Repair the faults of an empty majority at once. Returns whether it elects a leader without the topic.
 
+    driver: advances the simulation, and injects and repairs faults.
+    faults: the driver's numbers for the faults that keep the empty members down.
     running: the ids of the members that are up. Their messages are held back for one election, because it is only a
     race whether they ask for votes before an empty member does.
     """

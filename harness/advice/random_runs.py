@@ -26,10 +26,13 @@ from fencepost.histories.event import FAULT, OK
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
-_OFFSETS, _METADATA = "CommittedOffsetReadable", "ConsistentCommittedData"
+#: The rules that a lost offset commit and lost metadata break.
+_OFFSETS = "CommittedOffsetReadable"
+_METADATA = "ConsistentCommittedData"
 #: Without idempotence Kafka permits duplicates; the table has a column for them.
 _DUPLICATE = "duplicate"
 #: The rules that a loss breaks. The first is reported at once, so a run can end there, which makes shrinking faster.
+#: COMPLETENESS: a leader lacks a committed record. ACKED: an acknowledged record cannot be read at the end.
 _LOSS_RULES = (COMPLETENESS.name, ACKED.name, _OFFSETS, _METADATA)
 #: The workload has two groups, so more partitions of __consumer_offsets would be idle.
 _OFFSETS_PARTITIONS = 3
@@ -91,6 +94,7 @@ def _outcome_without_loss(result: RunResult, violations: list[Violation]) -> Fai
 
 
 def _gaps(result: RunResult) -> list[str]:
+    """Return why the run proves less than it should. A random fault that missed its target is no such reason."""
     gaps = list(result.gaps)
     if result.verdict == INVALID:  # a tolerated duplicate is enough for that, and such a run does not list every gap
         gaps += [gap for claim in result.claims for gap in claim.gaps]
@@ -117,5 +121,6 @@ def _is_of_offsets(violation: Violation) -> bool:
 
 
 def _loss(violations: list[Violation]) -> DataLoss:
+    """Return the worst loss. A copy is taken to be left, unless the rule NOWHERE reports that no replica has one."""
     kinds = {NOWHERE.name: DataLoss.NO_COPY, _METADATA: DataLoss.METADATA}
     return max((kinds.get(violation.rule, DataLoss.COPY_LEFT) for violation in violations), default=DataLoss.KEPT)

@@ -2,6 +2,10 @@
 
 A partition keeps its first replica, and as many others as an even spread over the racks allows. A new replica goes to
 the rack with the fewest of the partition's, and there to the broker with the fewest of all. No partition shrinks.
+
+`advise --reassignment` prints it. Each `Proposal` has recommended changes for a group of topics, its `subject`. Two
+kinds of change move replicas: a higher replication factor (FACTORS), and a better spread over racks (PLACEMENT). The
+`Description` has the brokers and the present replicas, from the user's files or the running cluster.
 """
 
 from collections import Counter
@@ -72,6 +76,7 @@ def _factors(proposals: Sequence[Proposal]) -> dict[str, int]:
                 names = (OFFSETS_TOPIC,) if change.name == OFFSETS_REPLICATION else subject.topics
                 factors |= {name: max(factors.get(name, 0), int(change.value)) for name in names}
             elif change.name == PLACEMENT:
+                # `offsets_racks` is set if __consumer_offsets is crowded into one rack.
                 names = (*subject.topics, OFFSETS_TOPIC) if subject.offsets_racks else subject.topics
                 factors |= {name: factors.get(name, 0) for name in names}
     return factors
@@ -106,6 +111,7 @@ def _spread(present: Sequence[int], factor: int, racks: Mapping[int, str | None]
     chosen = [present[0]]
     while len(chosen) < max(factor, len(present)):
         filled = Counter(racks[broker] for broker in chosen)
+        # Prefer the emptiest rack, then a broker that has the replica already, then the least loaded one.
         ranked = [
             (filled[rack], one not in present, load[one], one) for one, rack in racks.items() if one not in chosen
         ]

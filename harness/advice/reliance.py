@@ -65,6 +65,7 @@ def relying_rows(name: FactName, table: Table) -> Collection[str]:
     if name in (FactName.STORAGE, FactName.ZOOKEEPER_STORAGE):
         stopping = ROWS if name is FactName.STORAGE else _STOPPING_ZOOKEEPER
         return {row for row in stopping if row not in _AS_SIMULATED and not _survives_disk_loss(row, table)}
+    # Every row relies on the remaining facts, such as that ZooKeeper's servers form one ensemble.
     return {FactName.MACHINES: LOSING_POWER, FactName.DISKS: LOSING_DISKS}.get(name, ROWS)
 
 
@@ -79,6 +80,7 @@ def with_facts(table: Table, deployment: Deployment, of_machines: Table) -> dict
     """
     rows = dict(table)
     for name in FactName:
+        # `holds` is None if the input does not show the fact, and False if it contradicts it.
         failing = [fact for fact in deployment.failing(name) if fact.holds is None or name not in SIMULATED_IF_FALSE]
         whole = of_machines.get(MACHINE_ROWS.get(name, ""))
         for row in rows.keys() & relying_rows(name, table):
@@ -86,6 +88,7 @@ def with_facts(table: Table, deployment: Deployment, of_machines: Table) -> dict
             # The other rows include the failure of one machine, so they are at least as bad.
             if whole is not None and (is_own_row or (failing and row not in _MILDER_THAN_A_MACHINE)):
                 rows[row] = replace(rows[row], outcomes=(*rows[row].outcomes, *whole.outcomes))
+            # A false fact needs no caveat in the row that has simulated its consequence. An unknown one does.
             lacking = [fact for fact in failing if fact.holds is None or not is_own_row]
             if lacking:
                 rows[row] = rows[row].with_caveat(f"it needs the fact {name}, but {lacking[0].words}")

@@ -1,4 +1,10 @@
-"""The failures of a cluster: each kind on each role, alone, in pairs, and during maintenance of other brokers.
+"""Enumerates the failures that `advise` simulates: each kind on each role, alone, in pairs, and during maintenance.
+
+Each scenario belongs to a *row* of the answer's table, such as "power" or "two-nodes-disk". The `Layout` is a small
+cluster with one partition of a topic and one of __consumer_offsets. It numbers its nodes by *position*: 0 leads both
+partitions, positions below `brokers` are brokers, and the rest are `dedicated` controllers or ZooKeeper servers.
+`replicas`, `offsets` and `quorum` list positions, and `controllers` those that can be the active controller.
+`follower_orders` lists the followers with the topic's first and, if that differs, with those of the offsets first.
 
 Nodes in the same role are interchangeable, so one stands for all. The roles are the leader (which is the group
 coordinator too, see `layout`), a follower, the active controller, another member of the quorum, and each rack that
@@ -103,6 +109,7 @@ def _quorum_roles(layout: Layout) -> tuple[int, ...]:
 
 
 def _alone(layout: Layout) -> Iterator[Entry]:
+    """One node fails: a replica, or a member of the quorum. Key scenarios have the controller at its first position."""
     first = layout.controllers[0]
     for kind, active in product(KINDS, _actives(layout)):
         row = "isolation" if kind == ISOLATION else _by_kind(kind, "broker", "power", "disk")
@@ -110,7 +117,7 @@ def _alone(layout: Layout) -> Iterator[Entry]:
             yield Entry(
                 row,
                 Scenario((Hit(kind, position),), active),
-                kind != STOP and active == first and position in (LEADER, first),
+                is_key=kind != STOP and active == first and position in (LEADER, first),
             )
         for position in dict.fromkeys((active, *_quorum_roles(layout))):
             # A node that is a broker too loses its records with its power, which is no risk of being a controller.
@@ -119,7 +126,7 @@ def _alone(layout: Layout) -> Iterator[Entry]:
                 yield Entry(
                     "controller-disk" if kind == DISK else own,
                     Scenario((Hit(kind, position),), active),
-                    kind in _KEY_KINDS and position in (first, layout.quorum[0]) and active == first,
+                    is_key=kind in _KEY_KINDS and position in (first, layout.quorum[0]) and active == first,
                 )
 
 
@@ -127,11 +134,11 @@ def _over_time(layout: Layout) -> Iterator[Entry]:
     """A disk fills up, or offsets expire."""
     active = layout.controllers[0]
     for position in (LEADER, *layout.replicas[1:2]):
-        yield Entry("full-disk", Scenario((Hit(FULL_DISK, position),), active), position == LEADER)
+        yield Entry("full-disk", Scenario((Hit(FULL_DISK, position),), active), is_key=position == LEADER)
     # The broker halts at its next write, which may come before a follower has fetched the last one.
-    yield Entry("full-disk", Scenario((Hit(CRASH, LEADER),), active), True)
+    yield Entry("full-disk", Scenario((Hit(CRASH, LEADER),), active), is_key=True)
     if layout.offsets:
-        yield Entry(EXPIRY, Scenario((), active, is_pause=True), True)
+        yield Entry(EXPIRY, Scenario((), active, is_pause=True), is_key=True)
 
 
 def _log_directories(layout: Layout) -> Iterator[Entry]:
@@ -148,7 +155,7 @@ def _log_directories(layout: Layout) -> Iterator[Entry]:
             yield Entry(
                 "log-dir",
                 Scenario((Hit(LOG_DIRECTORY, position, directory),), layout.controllers[0]),
-                position == replicas[0],
+                is_key=position == replicas[0],
             )
 
 
@@ -187,17 +194,21 @@ def _during_maintenance(layout: Layout) -> Iterator[Entry]:
         stops = _hits(followers[:down])
         row = _by_kind(kind, "crash", "power", "disk") + ("-during-maintenance" if down == 1 else "-several-down")
         for position in (LEADER, *followers[down : down + 1]):
-            yield Entry(row, Scenario((Hit(kind, position),), active, stops), kind in _KEY_KINDS and position == LEADER)
+            yield Entry(
+                row, Scenario((Hit(kind, position),), active, stops), is_key=kind in _KEY_KINDS and position == LEADER
+            )
         if down == 1 and layout.dedicated:
-            yield Entry(_pair_row(kind), Scenario((Hit(kind, layout.dedicated[0]),), active, stops), False)
+            yield Entry(_pair_row(kind), Scenario((Hit(kind, layout.dedicated[0]),), active, stops), is_key=False)
+    # A dedicated member of the quorum is stopped, and then the partition's leader or the quorum's leader fails.
     for kind, member in product(KINDS, layout.dedicated[1:2]):
         for position in (LEADER, layout.dedicated[0]):
-            yield Entry(_pair_row(kind), Scenario((Hit(kind, position),), active, _hits([member])), False)
+            yield Entry(_pair_row(kind), Scenario((Hit(kind, position),), active, _hits([member])), is_key=False)
 
 
 def _racks(layout: Layout) -> Iterator[Entry]:
     """A rack is a key case if it has the leader, or more replicas or members of the quorum than the leader's rack."""
     active = layout.controllers[0]
+    # How many nodes of each role a rack holds -> the positions in the first such rack.
     different: dict[tuple[int, ...], tuple[int, ...]] = {}
     for name in dict.fromkeys(rack for rack in layout.racks if rack is not None):
         members = tuple(position for position, rack in enumerate(layout.racks) if rack == name)
@@ -208,6 +219,7 @@ def _racks(layout: Layout) -> Iterator[Entry]:
         is_key = kind in _KEY_KINDS and (held == first or any(map(gt, held, first)))
         hits = _hits(members, kind)
         yield Entry("rack-disks" if kind == DISK else "rack", Scenario(hits, active), is_key)
+        # The same failure while a broker of another rack is stopped.
         outside = ([one for one in (LEADER, *order) if one not in members] for order in layout.follower_orders)
         for other in dict.fromkeys(brokers[0] for brokers in outside if brokers):
             yield Entry(
@@ -219,15 +231,23 @@ def _racks(layout: Layout) -> Iterator[Entry]:
 
 def _everywhere(layout: Layout) -> Iterator[Entry]:
     active, brokers = layout.controllers[0], range(layout.brokers)
-    yield Entry("rolling-restart", Scenario((), active, _hits((*layout.dedicated, *brokers)), is_rolling=True), True)
+    yield Entry(
+        "rolling-restart", Scenario((), active, _hits((*layout.dedicated, *brokers)), is_rolling=True), is_key=True
+    )
     for down in dict.fromkeys((tuple(brokers), (*layout.dedicated, *brokers))):
-        yield Entry("power-everywhere", Scenario(_hits(down, POWER), active), len(down) == layout.brokers)
+        yield Entry("power-everywhere", Scenario(_hits(down, POWER), active), is_key=len(down) == layout.brokers)
     if layout.brokers < 2:
         return
     for kind in (STOP, CRASH):
-        yield Entry("full-restart", Scenario((Hit(kind, LEADER),), active, _hits(brokers[1:], kind), False), True)
         yield Entry(
-            "last-replica-power", Scenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), False), True
+            "full-restart",
+            Scenario((Hit(kind, LEADER),), active, _hits(brokers[1:], kind), is_settled=False),
+            is_key=True,
+        )
+        yield Entry(
+            "last-replica-power",
+            Scenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), is_settled=False),
+            is_key=True,
         )
 
 
@@ -235,6 +255,7 @@ def machine_scenario(layout: Layout, machine: Machine, kind: str) -> Scenario:
     """The failure of a machine that has the leader, and as many other replicas as its brokers and their racks allow."""
     racks = {site.rack for site in machine.sites if site.is_broker}
     brokers = range(layout.brokers)
+    # With known racks, the machine can only hold replicas from as many racks as its brokers are in.
     if None not in racks and all(site.count == 1 for site in machine.sites):
         reachable = list(dict.fromkeys(layout.racks[: layout.brokers]))[: len(racks)]
         positions = [one for one in brokers if layout.racks[one] in reachable][: machine.brokers]

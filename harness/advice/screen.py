@@ -28,6 +28,7 @@ MOST_LINES, WIDTH = 30, 80
 _MOST_IN_PARAGRAPH = 4
 #: The screen always ends with an empty line and a hint.
 _LAST_LINES = 2
+#: The cells of the column "data", in the order in which their lines are printed.
 _KEPT, _UNKNOWN, _OFFSETS_LOST, _LOST = _DATA = ("kept", "UNKNOWN", "offsets LOST", "LOST")
 _WITHOUT_GATES = " Without --must-survive, any LOST row exits with 1."
 _LEGEND = (
@@ -141,6 +142,7 @@ def screen(advice: Advice, summary: Summary, around: Surroundings, width: int = 
 def _page_with_changes(advice: Advice, summary: Summary, around: Surroundings, width: int) -> tuple[_Page, int]:
     """Return the most detailed page on which all changes fit, or else the shortest, and how many it leaves out."""
     table = advice.table
+    # Consumer groups get their own column only if some failure blocks them while writes go on.
     groups_differ = any((row.groups_us or 0) >= UNTIL_REPAIRED_US > (row.writes_us or 0) for row in table.values())
     forms = _TABLE_FORMS if groups_differ else _TABLE_FORMS[1:]
     # To show all changes, give up the downtimes, then the reasons for the changes, then the names of rows.
@@ -218,7 +220,11 @@ def _data(row: RowResult) -> str:
 
 
 def _stop(row: RowResult, time_us: int | None) -> str | None:
-    """Describe a downtime, or return None for one that ends by itself."""
+    """Describe a downtime, or return None for one that ends by itself.
+
+    UNTIL_REPAIRED_US and PERMANENT_US are markers above every real time. `evidence.reasons` says why a row's runs
+    prove nothing, if that is so.
+    """
     if time_us is None:
         return "-"
     if time_us >= UNTIL_REPAIRED_US:

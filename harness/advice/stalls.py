@@ -59,6 +59,7 @@ def measure_stalls(spec: RunSpec, is_shortened: bool) -> Stalls:
 
     is_shortened: the spec's times stand for longer ones, which are then used.
     """
+    # A profile is a set of timeouts. Replace each shortened one by its full-length counterpart.
     profile = {SHORTENED: AS_CONFIGURED, "campaign": "kafka-defaults"}[spec.profile] if is_shortened else spec.profile
     kafka = config_of(spec).kafka
     needed_brokers = max(

@@ -1,6 +1,10 @@
-"""What is assessed: topics with equal settings and an equal spread over racks share one table.
+"""Groups the user's topics, so that `fencepost advise` simulates each group once and not each topic.
 
-A partition is assessed as it is: only the replicas that are in sync count.
+A group with its cluster is a `Subject`. Partitions belong together if they have equal settings, equally many
+replicas in sync, and an equal spread over racks. So a topic with one lagging partition is in two groups.
+
+A partition is assessed as it is: one with 2 of 3 replicas in sync is simulated with 2 replicas. A `RunSpec` is the
+input of a simulation, with the nodes (`shape`), the brokers' `properties` and the topics' `topic_config`.
 """
 
 from collections import Counter
@@ -112,6 +116,7 @@ def subjects(
     cluster = _Cluster(
         spec, offsets or Topic(OFFSETS_TOPIC), {kind for (topic, _), kind in crowded.items() if topic == OFFSETS_TOPIC}
     )
+    # `groups` and `names` are indexed by `_key`. `keys` caches that key, because thousands of topics may be alike.
     groups: dict[tuple[object, ...], Subject] = {}
     names: dict[tuple[object, ...], dict[str, None]] = {}
     keys: dict[tuple[object, ...], tuple[object, ...]] = {}
@@ -166,6 +171,7 @@ class _Cluster:
         return self._states(topic, topic.replicas or kafka.default_replication_factor, minimum)
 
     def _states(self, topic: Topic, factor: int, minimum: int) -> Iterator[tuple[int, Replicas]]:
+        # `stages` has each partition as it is, and again as a running reassignment will leave it.
         placed = [partition for partition in topic.stages if partition.replicas]
         for one in placed:
             assigned = min(len(one.replicas), self._spec.shape.brokers)
@@ -175,15 +181,19 @@ class _Cluster:
 
     def subject(self, topic: Topic, state: Replicas, crowding: str | None) -> Subject:
         """The subject for the topic's partitions in this state."""
-        subject = self._with(topic, state, self._offsets_state, crowding)
+        subject = self._build_subject(topic, state, self._offsets_state, crowding)
         if not (state.is_degraded or self._offsets_state.is_degraded):
             return subject
         whole, offsets = (one._replace(in_sync=one.assigned, has_leader=True) for one in (state, self._offsets_state))
-        return replace(subject, repaired=self._with(topic, whole, offsets, None if state.is_degraded else crowding))
+        return replace(
+            subject, repaired=self._build_subject(topic, whole, offsets, None if state.is_degraded else crowding)
+        )
 
-    def _with(self, topic: Topic, state: Replicas, offsets: Replicas, crowding: str | None) -> Subject:
+    def _build_subject(self, topic: Topic, state: Replicas, offsets: Replicas, crowding: str | None) -> Subject:
         spec, shape, defaults = self._spec, self._spec.shape, self._config.properties
-        # The model gives __consumer_offsets the brokers' settings, so the topic keeps the old ones as its own.
+        # The model gives __consumer_offsets the brokers' settings. So its overrides (`own`) become broker settings,
+        # and the user's topic gets the brokers' former values as overrides (`kept`). TOPIC_PROPERTIES maps a topic's
+        # name for a setting to the brokers'.
         own = {
             name: value for name, value in self._offsets.modelled.items() if value != defaults[TOPIC_PROPERTIES[name]]
         }
@@ -203,12 +213,11 @@ class _Cluster:
             )
         return Subject(
             spec,
-            (),
-            _in_one_rack(shape, crowding, state),
-            _in_one_rack(shape, self._crowding, offsets),
-            state,
-            offsets,
-            tuple(dict.fromkeys((*topic.unmodelled, *self._offsets.unmodelled))),
+            racks=_in_one_rack(shape, crowding, state),
+            offsets_racks=_in_one_rack(shape, self._crowding, offsets),
+            state=state,
+            offsets_state=offsets,
+            unmodelled=tuple(dict.fromkeys((*topic.unmodelled, *self._offsets.unmodelled))),
         )
 
 
@@ -226,7 +235,7 @@ def _in_one_rack(shape: Shape, kind: str | None, state: Replicas) -> tuple[str, 
     replicas = state.in_sync
     if kind is None:
         together = 0
-    elif kind == _CROWDED[0]:
+    elif kind == "one-rack":
         together = replicas
     else:
         together = state.assigned - state.minimum + 1

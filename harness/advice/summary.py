@@ -111,6 +111,7 @@ def _risk(advice: Advice) -> str:
         (BROKEN, any(one.headline for group in advice.groups for one in group.problems)),
         (BROKEN, advice.deployment.is_false(FactName.ENSEMBLE)),
         (ONE, losing & ONE_FAILURE),
+        # A record was acknowledged while at most one broker had it, and these topics lose data in some row.
         (LAGGING, any(group.fewest_copies in (0, 1) and group.mildest() for group in advice.groups)),
         (DURING_MAINTENANCE, losing & MAINTENANCE),
         (EXPIRING, EXPIRY in losing),

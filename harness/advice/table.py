@@ -36,7 +36,11 @@ class RowResult:
 
     @property
     def evidence_of_runs(self) -> Evidence:
-        """What the runs checked, with their own gaps. At most half of them may be set aside."""
+        """What the runs checked, with their own gaps.
+
+        A random run in which no fault was injected is set aside: it counts neither way. `Series` counts such runs,
+        and more than half of them are a gap.
+        """
         evidence = Evidence.combined(outcome.evidence for outcome in self.outcomes)
         series = Series(OF_GENERATED_FAULTS, share=0.5)
         for outcome in self.outcomes:

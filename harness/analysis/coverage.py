@@ -1,4 +1,8 @@
-"""The coverage of a run: injected faults, protocol events and error codes, counted from its history."""
+"""The coverage of a run: injected faults, protocol events and error codes, counted from its history.
+
+A campaign of many runs adds these up and lists what never occurred, so that the user sees what a passing result has
+not tested. A history has three kinds of event: faults, observations from inside the nodes, and client operations.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -99,6 +103,7 @@ def coverage(events: Iterable[Event]) -> Coverage:
     seen: dict[str, ev.LeaderSeen] = {}
     for event in events:
         if event.type == FAULT:
+            # The run's last event has the state of the simulated operator, if one migrated the cluster to KRaft.
             if isinstance(event, ev.QuietEnd) and event.operator is not None:
                 reached.migrations[_end_of_migration(event, event.operator, reached.faults)] = 1
             elif isinstance(event, ev.Injected) and event.error is None:
@@ -113,10 +118,10 @@ def coverage(events: Iterable[Event]) -> Coverage:
             _count(reached.observations, event.f)
             if isinstance(event, ev.RaftState) and event.state == "leader":
                 elections.add(event.leader_epoch)
-            elif (
-                isinstance(event, ev.LeaderSeen)
-                and event.leader_epoch >= (before := seen.get(event.key, event)).leader_epoch
-            ):
+            elif isinstance(event, ev.LeaderSeen):
+                before = seen.get(event.key, event)
+                if event.leader_epoch < before.leader_epoch:
+                    continue  # a broker with stale metadata
                 if event.leader_epoch > before.leader_epoch:
                     reached.leader_changes += 1
                 if event.isr != before.isr:
@@ -125,8 +130,10 @@ def coverage(events: Iterable[Event]) -> Coverage:
         elif event.process is not None and event.type != INVOKE:
             _count(reached.operations, f"{event.f} {event.type}")
             _count_checked(reached.checked, event)
+    # Simulated nodes record these changes themselves. `F` is an event's name.
     reached.isr_changes += reached.observations.get(ev.IsrChanged.F, 0)
     reached.leader_changes += reached.observations.get(ev.LeaderStart.F, 0)
+    # The first controller is no failover. Without events of controllers, count the Raft elections.
     reached.fail_overs = max(0, reached.observations.get(ev.ControllerClaimed.F, len(elections)) - 1)
     return reached
 

@@ -1,6 +1,10 @@
-"""The state of a cluster according to its history. Used for runs that the current model cannot replay.
+"""Reconstructs the state of each server from a history alone, for runs that the simulator cannot replay.
 
-The result has the format of the model's `describe`, but only the fields that observations contain.
+A replay could ask the simulated nodes. Here a `Timeline` indexes the events that they recorded: `.now` is the state
+after the last event, and `last_of_process` finds a node's latest event of a kind since it last started.
+
+The result has the format in which simulated nodes describe themselves, with only the fields that events show:
+{"nodes": {"1": {"running": True, "paused": False, "raft": {...}, "broker": {"partitions": {...}}}}}.
 """
 
 from collections.abc import Sequence
@@ -23,6 +27,7 @@ def state_at(header: Header, events: Sequence[Event]) -> dict[str, Any]:
 def _server(timeline: Timeline, node: int) -> dict[str, Any]:
     state = timeline.node(node).now
     found: dict[str, Any] = {"running": state.start is not None and not state.is_down, "paused": state.is_paused}
+    # `quorum` is the node's last change of role in ZooKeeper's ensemble or in Raft.
     if isinstance(state.quorum, ev.ZkState):
         found["zookeeper"] = {**state.quorum.value, **(state.quorum.epochs or {})}
     elif state.quorum is not None:

@@ -2,8 +2,7 @@
 
 The timeline answers which events came before or after another, and what state a node or a partition had at any event.
 The module also sorts observations into routine and notable ones, and defines the `Remark` that explanations attach to
-an
-event.
+an event.
 """
 
 from collections.abc import Sequence
@@ -46,6 +45,7 @@ ROUTINE = TRAFFIC | {
     "promise",
     "group-heartbeats",
 }
+# The kinds of event that have the field which `stored_in`, `state_of` or `broker_of` reads.
 _OF_MEMBERS = ev.GroupMemberExpired | ev.ConsumerGroupChanged | ev.MemberEpochSent
 _NAMES_STORE = _OF_MEMBERS | ev.Tombstone | ev.OffsetsAccepted | ev.OffsetWrite | ev.TxnStateWritten
 _OF_QUORUMS = ev.RaftState | ev.RaftHighWatermark | ev.RaftSnapshotLoaded | ev.ZkState

@@ -1,4 +1,9 @@
-"""The faults of a schedule that were not injected, with the reasons."""
+"""The faults of a schedule that were not injected, with the reasons.
+
+A schedule is the list of faults that a run should inject. Reports list the skipped ones, because such a run has
+tested less than was asked. A fault is skipped if it cannot be applied when it is due: its event then has an `error`.
+Or it is never triggered. Its trigger is a time (`at_us`), or a failpoint in a node's code (`at_point`).
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

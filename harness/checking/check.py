@@ -104,7 +104,11 @@ class CheckRequest:
 
 
 class _ReportingBudget:
-    """A budget that also reports progress to a listener."""
+    """Limits of time and memory that also report progress to a listener.
+
+    The search calls `spend` with the number of states that it has explored. That raises Exhausted at a limit, so
+    `spend(0)` only checks the limits.
+    """
 
     def __init__(self, budget: Budget, watch: ProgressListener) -> None:
         self.memory_bytes = budget.memory_bytes
@@ -187,6 +191,7 @@ def _report(request: CheckRequest, reading: ReadContext, outcome: _PartialReport
         outcome.evidence.gap(ended if outcome.is_read else f"{ended}: the history is not yet read")
     evidence = Evidence.combined([Evidence({}, dict(reading.left_out), list(reading.gaps)), outcome.evidence])
     data = outcome.data
+    # `reasons` is the gaps, or that nothing was checked. The latter does not matter once a violation is found.
     reasons = evidence.gaps if outcome.violated else evidence.reasons
     if reasons and not outcome.violated and not data.get("undecided") and not data.get("allowed"):
         data["words"] = "\n".join(map(printable, reasons))
@@ -233,6 +238,7 @@ def _check(
     watch.begin("searching", "configurations")
     _check_calls(request, calls, options, reading, budget, outcome)
     if outcome.violated and reading.has_negative_answers:
+        # That no read saw a write is no longer a doubt about the history: it may be the violation itself.
         reading.withdraw_gaps(ReadGapKind.NO_WRITE_SEEN)
         # The violation stands even if the second check cannot finish.
         with suppress(Exhausted, MemoryError):
@@ -370,6 +376,7 @@ def _linearizability(
         operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False
     )
     outcome.violated = analysis.verdict == INVALID
+    # The search uses scaled integer times (moments). Counterexamples must show the times as the file has them.
     if calls and (calls[0].clock.unit > 1 or reading.time_scale != 1):
         written = partial(_written_time, calls[0].clock, reading)
         analysis.counterexamples[:] = [

@@ -1,4 +1,12 @@
-"""Finds a model by its name, and says what it needs from a history."""
+"""Resolves `--model` and `--level` of `fencepost check`, and says what each model needs from a history.
+
+There are two families of models, so most functions here have two branches:
+
+- `MODELS` has the objects, such as a register or a queue, that are checked for linearizability, as in Knossos. The
+  `read` of each one converts a history's operations for it. `OTHER_NAMES` maps accepted aliases to a model's name.
+- `anomaly_models()` has the workloads, such as list-append or bank, that are searched for anomalies, as in Elle.
+  They take options. The option `consistency_models` lists the isolation levels to check.
+"""
 
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
@@ -28,22 +36,16 @@ MODEL_SYNONYMS = {
     "log-append": ("log", "kafka"),
     "fifo": ("fifo-queue",),
 }
-#: The anomaly models of registers. `_FIELDS` has the extra fields that each anomaly model reads.
-_REGISTERS = (
-    "sequential",
-    "monotonic-reads",
-    "read-your-writes",
-    "monotonic-writes",
-    "writes-follow-reads",
-    "bounded-staleness",
-)
+#: The anomaly models of registers that use the order of each client's operations, and not real time.
+_SESSION_MODELS = ("sequential", "monotonic-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads")
+#: An anomaly model -> the fields of an operation that it reads besides the standard ones.
 _FIELDS = {
     "kafka": ("seek-to-beginning?", "rebalance-log"),
-    **dict.fromkeys(_REGISTERS, ("version", "expected_version")),
+    **dict.fromkeys((*_SESSION_MODELS, "bounded-staleness"), ("version", "expected_version")),
     **dict.fromkeys(("pn-counter", "set-full"), ("final?", "final")),
 }
 #: The models whose verdict does not depend on when operations began.
-_TIMELESS = (*_REGISTERS[:-1], "bank", "long-fork", "unique-ids", "g2")
+_TIMELESS = (*_SESSION_MODELS, "bank", "long-fork", "unique-ids", "g2")
 #: Names of isolation levels as people say them -> as Elle spells them.
 _LEVEL_SYNONYMS = {
     "serializability": "serializable",
@@ -74,8 +76,12 @@ def anomaly_models() -> "Mapping[str, AnomalyModel]":
 
 def model_name(name: str) -> str:
     """Return the model's canonical name. Raises InputError for an unknown model."""
-    if name in MODELS or name in OTHER_NAMES or name in anomaly_models():
-        return name if name in MODELS else OTHER_NAMES.get(name, name)
+    if name in MODELS:
+        return name
+    if name in OTHER_NAMES or name in anomaly_models():
+        return OTHER_NAMES.get(name, name)
+    # The name is unknown, and the rest only chooses the error. It may be the name that another tool, such as Knossos,
+    # has for one of our models, or an isolation level, or a typing mistake.
     theirs = next((theirs for theirs in MODEL_ALIASES if theirs.name == name and theirs.ours), None)
     alias = theirs and f"for the {name} of {theirs.tool} use --model {theirs.ours} ({theirs.remark})"
     if level := _level(name):
@@ -93,7 +99,10 @@ def model_name(name: str) -> str:
 
 
 def level_option(model: str, names: Iterable[str]) -> str:
-    """Return the option of this model that `--level` stands for. Raises InputError."""
+    """Convert the values of `--level` to an option: "si" gives "consistency_models=snapshot-isolation".
+
+    Raises InputError for an unknown level, and for a model that has no levels.
+    """
     model, levels = model_name(model), []
     if model in MODELS or "consistency_models" not in anomaly_models()[model].options:
         raise InputError(
@@ -112,6 +121,7 @@ def isolation_levels() -> list[str]:
     """Return the values of `--level`."""
     from fencepost.checkers.anomalies.transactions import consistency
 
+    # Elle's hierarchy also has guarantees for a single object, such as linearizable. They are no isolation levels.
     return [level for level in consistency.models() if level not in consistency.SINGLE_OBJECT]
 
 
@@ -130,23 +140,30 @@ def fields_read(model: str, options: dict[str, Any]) -> tuple[str, ...]:
     """Return the extra fields that the model reads with these options."""
     if model in MODELS:
         return MODELS[model].read.fields
+    # The option `transaction_order` names fields, such as a commit timestamp, that order the transactions.
     return (*_FIELDS.get(model, ()), *options.get("transaction_order", ()))
 
 
 def negative_answers_of(model: str) -> NegativeAnswers | None:
-    """Return the negative answers that the model understands, or None if it has none."""
+    """Return how the model reads answers such as nil or "not found", or None if it has no such answers.
+
+    They are special because some clients also record them when they got no answer at all.
+    """
     if model in MODELS:
         return MODELS[model].read.negative_answers
+    # `functions` describes the operations that the model accepts, such as read and write.
     functions = anomaly_models()[model].functions
     return None if functions is None else functions.negative_answers
 
 
 def needs_real_time(model: str, options: dict[str, Any]) -> bool:
     """Return whether the verdict of an anomaly model with these options depends on when operations began."""
+    # The default level is strict serializability, which uses real time. So does the option `linearizable_keys`.
     if not options.get("consistency_models") or options.get("linearizable_keys"):
         return model not in _TIMELESS
     from fencepost.checkers.anomalies.transactions import consistency
 
+    # A level uses real time if it forbids a cycle with a real-time edge, such as G-single-realtime.
     levels = [*map(consistency.canonical, options["consistency_models"])]
     return "linearizable" in levels or any(
         kind.endswith(consistency.REALTIME) for kind in consistency.forbidden(levels, options.get("anomalies", ()))

@@ -1,4 +1,4 @@
-"""The machines of nodes that only their own properties describe.
+"""Infers from host names which nodes share a machine, so that `advise` can fail them together.
 
 In properties files, nodes share a machine if `advertised.listeners`, `listeners`, the voters or the ZooKeeper servers
 give them the same host. If the whole quorum is on a loopback address, so is each broker without another address.
@@ -19,7 +19,12 @@ _LOOPBACK = "localhost"
 
 
 def addressed_sites(description: Description, shape: Shape, on_zookeeper: bool) -> list[Site]:
-    """The nodes of the cluster, each on the machine that its address names."""
+    """Return a `Site` for each node: its name, its roles, and its machine if an address shows that.
+
+    description: its `nodes` are (file name, properties) of the given files, which may be fewer than the nodes.
+    shape: the size of the simulated cluster. `combined` means that the controllers are brokers too.
+    """
+    # First the quorum: the controllers or ZooKeeper servers. Any node's file lists them.
     source, properties = description.nodes[0]
     items = {item.name: item for item in properties}
     quorum = _zookeepers(description, items) if on_zookeeper else _voters(items)
@@ -28,12 +33,14 @@ def addressed_sites(description: Description, shape: Shape, on_zookeeper: bool) 
         member.name: _at(Site(member.name, member.origin, is_broker=shape.combined, is_voter=True), _host(member.value))
         for member in quorum
     }
+    # Then the brokers that have a file. Combined nodes were added with the quorum.
     for file, own in description.nodes:
         name = file if node_id_of(own) is None else f"node {node_id_of(own)}"
         if roles_of(own) == {"broker"}:
             host, origin = _own_host(own) or (_LOOPBACK if is_local else None, file)
             is_local = is_local or host == _LOOPBACK
             sites[name] = _at(Site(name, origin, is_broker=True, rack=values_of(own).get(RACK)), host)
+    # Last the brokers without a file. If the cluster uses loopback addresses, they must be on that machine too.
     others = shape.brokers - len([site for site in sites.values() if site.is_broker])
     for number in range(others):
         sites[str(number)] = _at(Site("the other brokers", source, is_broker=True), _LOOPBACK if is_local else None)

@@ -43,7 +43,7 @@ def read_client(
         if library == LIBRDKAFKA:
             raise PropertyError(f"{path}: Spring uses Java's client; leave --client-library {library} out")
         properties, unused = read_spring(path, scope, profiles, notes)
-    elif file.form in (Form.CLIENT, Form.SHARED):
+    elif file.form in (Form.CLIENT, Form.SHARED):  # SHARED: it has only settings that brokers have too
         properties = file.properties
         _check_scope(properties, scope, path)
         if (library or _library(properties, scope, path, notes)) == LIBRDKAFKA:
@@ -60,7 +60,8 @@ def _check_scope(properties: Sequence[Property], scope: str, path: Path) -> None
     """Refuse a file whose settings would all be ignored, or whose `acks` would."""
     names, other = {item.name for item in properties}, _OTHER_SCOPE[scope]
     javas = {librdkafka.RENAMED.get(name, name) for name in names}
-    if javas & _TYPICAL[other] and not javas & known_names(scope) - known_names(other):
+    only_of_this_client = known_names(scope) - known_names(other)
+    if javas & _TYPICAL[other] and not javas & only_of_this_client:
         raise PropertyError(f"{path}: this seems to be the properties of a {other}; give it with --{other}-properties")
     if scope == "producer" and "acks" not in javas:
         for item in properties:
@@ -79,6 +80,7 @@ def _library(properties: Sequence[Property], scope: str, path: Path, notes: list
     ]
     javas = [name for name in values if name in librdkafka.JAVA_NAMES]
     renamed = [name for name in own if name.removeprefix("topic.") in (*librdkafka.RENAMED, "acks")]
+    # The two libraries would use different values for a setting that matters, so do not guess.
     if javas and renamed:
         raise PropertyError(
             f"{path}: {renamed[0]} is librdkafka's and {javas[0]} is Java's; say which client reads "

@@ -70,6 +70,9 @@ def read_cluster_files(paths: Iterable[Path]) -> Description:
     """What these files and folders say together. What a tool reported of the running cluster wins over the rest.
 
     Raises PropertyError, in one line, for a file of a form that is not read and for files of different clusters.
+
+    Each file is first classified by its form (its format, such as Compose or Helm values), and then handed to the
+    reader of that form. The result has the properties of each node, the topics, and notes on what was assumed.
     """
     notes: list[str] = []
     given = [(path, _folder(path) if path.is_dir() else [recognize(path)]) for path in paths]
@@ -91,9 +94,11 @@ def read_cluster_files(paths: Iterable[Path]) -> Description:
     description.unread_zookeeper_file = next(
         (str(file.path) for file in all_files if file.form is Form.ZOOKEEPER), None
     )
+    # The saved output of `kafka-topics --describe` and `kafka-configs --describe`.
     add_reports(by_form[Form.DESCRIBED], description)
     if description.topics and not description.nodes:
         add_unknown_brokers(description)
+    # Without containers there are no volumes, so only the paths in log.dirs show whether logs survive a reboot.
     if description.platform is Platform.HOSTS:
         note_host_storage(description)
     return description

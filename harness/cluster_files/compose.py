@@ -83,7 +83,7 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
     ]
     for service, properties in members:
         _add_nodes(service, properties, source, description)
-    if not values_of(members[0].properties).get("process.roles"):
+    if not values_of(members[0].properties).get("process.roles"):  # ZooKeeper mode
         read_ensemble([_zookeeper(service) for service in ensemble], members[0].properties, description)
     description.release = oldest_release(service for service, _ in members)
     description.topics = [topic for service in services for topic in created_topics(service)]
@@ -106,10 +106,12 @@ def _add_nodes(service: Service, properties: list[Property], source: str, descri
             f"{service.origin}: the {service.replicas} replicas of {service.name} would have the "
             "same node.id; give each node its own service"
         )
+    # For `advise`: whether the logs outlive the container, where a patch can add a setting, and the machine.
     note_storage(service, properties, bool(_mounted_file(service)), description)
     description.groups.append(node_group(service, properties, _mounted_file(service)))
     description.sites.append(service.site_of_node(properties))
     if service.replicas > 1:
+        # Replicas cannot share an id, so treat their ids as generated.
         properties = [item for item in properties if item.name != "broker.id"]
     description.nodes += [
         (f"{source} (service {service.name})", with_plain_listeners(properties, service.origin))

@@ -62,6 +62,7 @@ def read_services(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) 
     services = []
     for name, own in merged.items():
         service = _service(name, own, values, _volumes(own, merged, declared, values))
+        # A service's `site` says on which machine and disk it runs, so that `advise` knows what fails together.
         site = replace(service.site, disk=_disk(own, declared, values))
         site = in_swarm(site, at(own, "deploy", "placement")) if is_swarm else site.on_machine("the Docker host")
         services.append(replace(service, site=site))
@@ -80,6 +81,10 @@ def _own_services(document: Any) -> dict[Text, Any]:
 
 
 def _services(path: Path, document: Any, values: Mapping[str, str], depth: int) -> dict[Text, Any]:
+    """Return a file's services by name, with `include` and `extends` resolved.
+
+    A `Text` is a YAML string that knows its file (`source`) and line. `values` has the variables for ${NAME}.
+    """
     services: dict[Text, Any] = {}
     for entry in list_at(document, "include"):
         for name in list_at(entry, "path") if isinstance(entry, dict) else [entry]:
@@ -169,6 +174,7 @@ def _service(name: Text, service: Any, values: Mapping[str, str], volumes: dict[
         replicas=replicas,
         site=Site(str(name), name.origin, replicas),
         keeps_host_name="hostname" in service or at(service, "network_mode") == "host",
+        # Where `advise --patch` can add a variable.
         slot=yaml_slot(service, ("environment",), Syntax.MAP),
         mounts=_mounts(service, values),
         missing_files=missing,
@@ -177,6 +183,7 @@ def _service(name: Text, service: Any, values: Mapping[str, str], volumes: dict[
 
 
 def _mounts(service: Any, values: Mapping[str, str]) -> dict[str, Path]:
+    """Return the bind mounts: path in the container -> path on the host."""
     mounts = {}
     for volume in service["volumes"]:
         host, target = text_at(volume, "source"), text_at(volume, "target")
@@ -190,13 +197,18 @@ def _mounts(service: Any, values: Mapping[str, str]) -> dict[str, Path]:
 def _volumes(
     service: Any, services: Mapping[Text, Any], declared: Mapping[Text, Any], values: Mapping[str, str]
 ) -> dict[str, str | None]:
-    """`Service.volumes`. `docker compose down` and `up` replace a volume without a name by an empty one."""
+    """Map each mount path to None if its data outlives the container, or else to a reason such as "on tmpfs".
+
+    `docker compose down` and `up` replace a volume without a name by an empty one.
+
+    declared: the top-level `volumes`.
+    """
     others = [
         at(services, name.partition(":")[0]) for name in list_at(service, "volumes_from") if isinstance(name, Text)
     ]
     volumes: dict[str, str | None] = {}
     for volume in (one for owner in (*others, service) for one in list_at(owner, "volumes")):
-        host, target = _ends(volume, values)
+        host, target = _source_and_target(volume, values)
         kinds = (text_at(volume, "type"), text_at(declared, host, "driver_opts", "type"))
         if target and not _IS_A_FILE.search(target):
             device = text_at(declared, host, "driver_opts", "device")
@@ -211,7 +223,7 @@ def _volumes(
     }
 
 
-def _ends(volume: Any, values: Mapping[str, str]) -> tuple[str, str]:
+def _source_and_target(volume: Any, values: Mapping[str, str]) -> tuple[str, str]:
     """The name of a volume or its path on the host, and its path in the container. Each may be empty."""
     values = {"PWD": ".", "HOME": "~", **values}
     if isinstance(volume, Text):
@@ -222,14 +234,18 @@ def _ends(volume: Any, values: Mapping[str, str]) -> tuple[str, str]:
 
 
 def _disk(service: Any, declared: Mapping[Text, Any], values: Mapping[str, str]) -> Disk:
-    """An absolute path, or a volume with options of its own, may be on another disk than the rest."""
-    ends = [_ends(volume, values) for volume in service["volumes"]]
+    """Return where a service's data is: on a network share (SHARED), or on the host's default disk (MAIN).
+
+    An absolute path, or a volume with options of its own, may be on any disk of the host (LOCAL).
+    """
+    ends = [_source_and_target(volume, values) for volume in service["volumes"]]
     hosts = [host for host, target in ends if not _IS_A_FILE.search(target)]
     if any(at(declared, host, "driver_opts", "type") in ("nfs", "nfs4", "cifs") for host in hosts):
         return Disk.SHARED
     for host in hosts:
         options = mapping_at(declared, host)
         has_options = options.keys() & {"driver_opts", "external"} or at(options, "driver") not in (None, "local")
+        # NUL marks a variable without a value, which may stand for an absolute path.
         if has_options or host.startswith(("/", "\0")):
             return Disk.LOCAL
     return Disk.MAIN

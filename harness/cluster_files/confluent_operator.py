@@ -1,4 +1,4 @@
-"""The resources `Kafka`, `KRaftController`, `Zookeeper` and `KafkaTopic` of Confluent for Kubernetes.
+"""Reads the custom resources of Confluent for Kubernetes, and describes the cluster that the operator would deploy.
 
 Give `Kafka` with its `KRaftController` or `Zookeeper`, and any `KafkaTopic`s. Each resource has its own
 `configOverrides.server`. Without an override, replication factors are assumed to be 3, or 1 with fewer than three
@@ -43,7 +43,9 @@ from fencepost.model.configuration.known import zookeeper_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError, parse_properties
 
 _OPERATOR = f"the defaults of {CONFLUENT} for Kubernetes"
-_FIRST_CONTROLLER_ID, _THREE = 9990, 3
+_FIRST_CONTROLLER_ID = 9990
+_ASSUMED_REPLICAS = 3
+_ASSUMED_CONTROLLERS = 3
 
 
 def own_resources(documents: Sequence[Any]) -> list[Any]:
@@ -86,30 +88,33 @@ def _replicas(resource: Any) -> int:
 
 
 def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Description) -> None:
+    """Add the brokers, then their controllers or ZooKeeper servers. A resource that is not given is None."""
     source, brokers = kafka["kind"].source, _replicas(kafka)
     needs = mapping_at(kafka, "spec", "dependencies")
     is_kraft = "kRaftController" in needs or (controller is not None and zookeeper is None and "zookeeper" not in needs)
-    factor = str(_THREE if brokers >= _THREE else 1)
+    factor = str(_ASSUMED_REPLICAS if brokers >= _ASSUMED_REPLICAS else 1)
     defaults = [
         Property(name, factor, _OPERATOR) for name in (REPLICATION, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION)
     ]
-    if brokers < _THREE:
+    if brokers < _ASSUMED_REPLICAS:
         defaults.append(Property(TRANSACTIONS_MIN_ISR, "1", _OPERATOR))
     settings = [*defaults, *_overrides(kafka, description)]
+    # Each member is (node id, process.roles, settings). ZooKeeper mode has no roles.
     members = [(number, "broker" if is_kraft else "", settings) for number in range(brokers)]
     connect = text_at(needs, "zookeeper", "endpoint") or "zookeeper:2181"
-    absent = _THREE if is_kraft and controller is None else 0
+    absent = _ASSUMED_CONTROLLERS if is_kraft and controller is None else 0
     description.platform = Platform.KUBERNETES
-    _add_site(kafka, settings, description)
+    _add_pods(kafka, settings, description)
     if absent:
         description.notes.append(f"{origin_of(kafka)}: its KRaftController is not here; {absent} nodes are assumed")
     elif is_kraft:
+        # Controllers create topics, so they get the default replication factor too.
         own = [item for item in defaults if item.name == REPLICATION]
         own += _overrides(controller, description)
-        _add_site(controller, own, description)
+        _add_pods(controller, own, description)
         members += [(_FIRST_CONTROLLER_ID + number, "controller", own) for number in range(_replicas(controller))]
     elif zookeeper is not None:
-        _add_site(zookeeper, [], description)
+        _add_pods(zookeeper, [], description)
         description.note_managed("the operator", FactName.ENSEMBLE)
         description.zookeepers = _replicas(zookeeper)
         description.zookeeper_properties = [
@@ -117,7 +122,8 @@ def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Desc
             for item in _overrides(zookeeper, description)
             if item.name in zookeeper_fields() or item.name in UNMODELLED
         ]
-    description.nodes, description.is_whole = counted_nodes(source, members, connect, absent), True
+    description.nodes = counted_nodes(source, members, connect, other_voters=absent)
+    description.is_whole = True  # these are all the nodes, not examples
     description.release = image_of(text_at(kafka, "spec", "image", "application") or "").release
     description.notes.append(
         f"{source}: where configOverrides has no value, replication factors of {factor} and "
@@ -126,8 +132,12 @@ def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Desc
     _read_racks(kafka, settings, description)
 
 
-def _add_site(resource: Any, settings: Sequence[Property], description: Description) -> None:
-    """The operator always claims a volume for each pod."""
+def _add_pods(resource: Any, settings: Sequence[Property], description: Description) -> None:
+    """Record whether the pods of one resource (a `Site`) keep their data, and on which machines they may run.
+
+    `advise` needs this to know whether a restart erases a log, and whether two nodes can fail together. The operator
+    always claims a volume for each pod, so only a log directory outside that volume is at risk.
+    """
     kind, name, pod = kind_of(resource), name_of(resource), at(resource, "spec", "podTemplate")
     description.note_managed("the operator", FactName.ZOOKEEPER_STORAGE if kind == "zookeeper" else FactName.STORAGE)
     description.facts += [fact.about(name) for fact in moved_folders(settings, {"/mnt/data/data0": None})]
@@ -142,6 +152,7 @@ def _add_site(resource: Any, settings: Sequence[Property], description: Descript
         remedy="set oneReplicaPerNode: true",
     )
     if kind != "zookeeper":
+        # Record where `advise --patch` can edit the file: to add a setting, and to add brokers.
         slot = yaml_slot(resource["spec"], ("configOverrides", "server"), Syntax.LIST)
         size = stated(resource["spec"], "replicas") if site.is_broker else None
         description.groups.append(NodeGroup(site.origin, settings, slot, site.is_broker, size))

@@ -97,6 +97,7 @@ class Service:
 
     def storage(self, name: FactName, directories: Sequence[str]) -> Fact:
         """Whether these folders outlive the container."""
+        # None if they do. Otherwise words such as "on tmpfs", of the type `Unsure` if the files leave it open.
         place = volatile_place(directories, with_image_volumes(self.image, self.volumes))
         remedy = "mount a lasting volume there"
         if isinstance(place, Unsure):
@@ -132,6 +133,7 @@ def is_node(service: Service) -> bool:
     if image.is_companion or image.is_zookeeper or is_a_tool:
         return False
     values = values_of(kafka_properties(service.variables))
+    # Confluent's examples give this value to containers that only run a tool.
     if "ignored" in (values.get("broker.id"), values.get("zookeeper.connect")):
         return False
     if image.is_kafka and (not command or _STARTS_A_BROKER.search(command)):
@@ -185,6 +187,7 @@ def node_properties(
         example = [Property(name, value, "Kafka's example file") for name, value in EXAMPLE_FILE.items()]
         properties = file or example
     elif file:
+        # Bitnami's image uses a mounted file as it is. The others apply the variables on top.
         properties = file if maker == BITNAMI else [*file, *variables]
     else:
         properties = container_properties(service.variables, maker)
@@ -192,10 +195,10 @@ def node_properties(
     properties = list(_with_values([*properties, *overrides]))
     names = values_of(properties).keys()
     if maker == DEBEZIUM and "process.roles" in names and not names & _OF_THE_QUORUM:
-        properties.append(_own_quorum(properties, service))
+        properties.append(_single_voter_quorum(properties, service))
     if names & {"process.roles", "zookeeper.connect"}:
         return properties
-    return _without_identity(service, properties, has_zookeeper, notes)
+    return _with_default_mode(service, properties, has_zookeeper, notes)
 
 
 def _ignores_variables(service: Service, has_other_settings: bool) -> bool:
@@ -206,7 +209,10 @@ def _ignores_variables(service: Service, has_other_settings: bool) -> bool:
 
 
 def node_group(service: Service, properties: list[Property], file: list[Property]) -> NodeGroup:
-    """Where the container takes a new setting. The first variable would switch off the defaults of some images."""
+    """Return where `advise --patch` can add a setting (the slot): in the mounted file, or else as a variable.
+
+    A container without Kafka variables gets no slot, because the first one switches off the defaults of some images.
+    """
     maker, slot = maker_of(service), lines_slot(file)
     reads_variables = any(item in properties for item in kafka_properties(service.variables, maker))
     if slot is None and service.slot is not None and reads_variables:
@@ -214,7 +220,7 @@ def node_group(service: Service, properties: list[Property], file: list[Property
     return NodeGroup(service.origin, properties, slot, "broker" in roles_of(properties))
 
 
-def _own_quorum(properties: list[Property], service: Service) -> Property:
+def _single_voter_quorum(properties: list[Property], service: Service) -> Property:
     node_id = node_id_of(properties)
     return Property("controller.quorum.voters", f"{1 if node_id is None else node_id}@localhost:9093", service.origin)
 
@@ -280,7 +286,7 @@ def _with_values(properties: list[Property]) -> Iterator[Property]:
             yield Property(item.name, re.sub(r":\0\w+\0", ":1", item.value).replace("\0", ""), item.origin)
 
 
-def _without_identity(
+def _with_default_mode(
     service: Service, properties: list[Property], has_zookeeper: bool, notes: list[str]
 ) -> list[Property]:
     """Return the properties of a node that sets no mode, using its image's default."""
@@ -301,7 +307,7 @@ def _without_identity(
         own_id = {"node.id": "1"} if node_id_of(properties) is None else {}
         identity = {"process.roles": "broker,controller", **own_id}
         if not values_of(properties).keys() & _OF_THE_QUORUM:
-            properties = [*properties, _own_quorum(properties, service)]
+            properties = [*properties, _single_voter_quorum(properties, service)]
     is_usual = is_apaches_default or image.name == "confluent-local"
     notes.append(
         f"{service.origin}: {service.name} sets neither process.roles nor zookeeper.connect; "

@@ -74,7 +74,12 @@ def read_described_topics(text: str, source: str, notes: list[str]) -> list[Topi
 
 
 def reassignment_facts(text: str, source: str) -> list[Fact]:
-    """Whether the output shows every running reassignment. Call it after `read_described_topics` has checked it."""
+    """Return whether the output can be trusted to show every running reassignment, as a list of at most one fact.
+
+    `advise` needs this because a reassignment can leave a partition with fewer replicas. The fact is open
+    (`without_source`) if a partition seems to move to an unknown target, `assumed` for an old tool, and otherwise
+    `shown`. Call this after `read_described_topics` has checked the text.
+    """
     name, factor = FactName.NO_REASSIGNMENT, None
     for number, line in _joined_lines(text):
         fields, origin = _fields(line), f"{source} line {number}"
@@ -87,6 +92,7 @@ def reassignment_facts(text: str, source: str) -> list[Fact]:
             finding = f"{fields['topic']} seems to be moving, but Removing Replicas is missing"
             return [without_source(name, finding, origin, "save the whole output of kafka-topics --describe")]
         factor = None
+    # Old releases print no space after the colon.
     if re.search(r"PartitionCount:\d", text):
         return [assumed(name, "no replicas are moving; this old kafka-topics would not show it", source)]
     return [shown(name, "kafka-topics shows no replicas that are being removed", source)] if is_described(text) else []

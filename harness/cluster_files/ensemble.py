@@ -86,6 +86,7 @@ class ZooKeeper:
     @property
     def folders(self) -> list[str]:
         """The folders of its snapshots and of its transaction log."""
+        # COMPUTED stands for a path that the files do not show.
         folders = {_DATA: COMPUTED, _LOG: COMPUTED}
         if self.has_known_defaults:
             folders = {_DATA: COMPUTED} if self.file else dict(_image_folders(self.service.image))
@@ -110,6 +111,7 @@ def server_lines(properties: Iterable[Property]) -> list[Property]:
 
 
 def _renamed(items: Iterable[Property]) -> list[Property]:
+    """Convert variables and options to ZooKeeper's names, such as ZOO_TICK_TIME to tickTime. Drop unknown ones."""
     renamed = []
     for item in items:
         name = re.sub("^(ZOO|ZOOKEEPER|ZK)_", "", item.name.upper())
@@ -159,7 +161,15 @@ def _hosts(server: ZooKeeper) -> set[str]:
 
 
 def _membership(server: ZooKeeper, members: Sequence[ZooKeeper]) -> Fact:
-    name, origin, running, listed = FactName.ENSEMBLE, server.service.origin, _running(members), len(server.listed)
+    """Return whether this server forms one ensemble with the others, as the simulation of `advise` assumes.
+
+    The files prove that (`shown`), contradict it (`refuted`), or leave it open (`without_source`). NODES is a
+    placeholder for the server's name.
+    """
+    name = FactName.ENSEMBLE
+    origin = server.service.origin
+    running = _running(members)
+    listed = len(server.listed)
     if running == 1 and listed <= 1:
         return shown(name, f"{NODES} is the only ZooKeeper server", origin)
     if not listed:

@@ -1,4 +1,10 @@
-"""What must be true of a deployment for its simulation to count, and how that is known."""
+"""What must be true of a deployment for its simulation to count, and how that is known.
+
+`fencepost advise` simulates failures under assumptions that Kafka's settings do not show: for example, that a
+broker's disk survives a restart. Each assumption is a `Fact`. The readers of Compose files, Helm values and so on
+record whether the input confirms it, contradicts it or leaves it open. A result that relies on a fact cannot pass
+unless the fact holds, or the user vouches for it with `--assume`.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

@@ -47,6 +47,7 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
     if description.is_whole:
         nodes = _within_brokers(nodes, description)
     cluster = read_cluster(nodes, mode, description.release, description.is_reported)
+    # An image, a chart or an operator completes the settings, so Kafka's start-up checks do not apply to ours.
     if not description.has_node_files:
         _drop_remarks(cluster, WouldNotStart)
     description.notes += [
@@ -63,6 +64,7 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
     if description.zookeepers is not None:
         _drop_remarks(cluster, AboutEnsemble)
         cluster = replace(cluster, zookeepers=description.zookeepers)
+    # `read_cluster` takes a single broker for an example, and leaves the count open. Here it is the whole cluster.
     if description.is_whole and cluster.brokers is None:
         _drop_remarks(cluster, AboutRacks)
         if not cluster.combined:
@@ -78,6 +80,7 @@ def _drop_remarks(cluster: GivenCluster, kind: type) -> None:
 
 
 def _refused_writes(values: dict[str, str], release: str | None) -> list[str]:
+    """Warn if min.insync.replicas exceeds a replication factor in a release before 3.7 (MIN_ISR_CAPPED)."""
     fewest = min(int(values.get(REPLICATION, 1)), int(values.get(OFFSETS_REPLICATION, _DEFAULT_OFFSETS_REPLICATION)))
     if (version_of(release) or MIN_ISR_CAPPED) >= MIN_ISR_CAPPED or int(values.get(MIN_ISR, 1)) <= fewest:
         return []

@@ -142,6 +142,7 @@ def is_bitnamis(top: Any, text: str) -> bool:
         return False  # a key of Confluent's chart
     has_common_key = any(at(values, *keys) is not None for keys in _COMMON_KEYS)
     is_about_kafka = "kafka" in text.lower() or any(name in text for name in server_fields())
+    # Pulsar's chart has similar groups, and also `bookkeeper`.
     has_both = all(at(values, group, "replicaCount") for group in ("controller", "broker")) and "bookkeeper" not in top
     return has_both or (has_common_key and is_about_kafka)
 
@@ -161,6 +162,7 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
     if all(member.roles == "controller" for member in members):
         raise PropertyError(f"{source}: these values give no broker; set broker.replicaCount")
     description.nodes = counted_nodes(source, members)
+    # Nodes without process.roles are in ZooKeeper mode.
     if not members[0].roles:
         _add_zookeeper(values, source, is_new, description)
     if text_at(values, "brokerRackAssignment") or flag_at(values, "brokerRackAwareness", "enabled"):
@@ -213,7 +215,12 @@ def _add_zookeeper(values: Any, source: str, is_new: bool, description: Descript
 
 
 def _add_site(site: Site, values: Any, settings: Sequence[Property], description: Description) -> None:
-    """Add a site, which is a set of pods with the same storage and placement, from its part of the values."""
+    """Add a site, which is a set of pods with the same storage and placement, from its part of the values.
+
+    `advise` needs this to know whether a restart erases a log (`storage.holds` if it does not), and whether two
+    nodes may share a machine. Affinity rules select pods by the labels; None is a value that is not known. The
+    `remedy` is the advice to print if the pods may share a machine.
+    """
     chart = "zookeeper" if site.name == "zookeeper" else "kafka"
     storage = chart_storage(FactName.STORAGE if chart == "kafka" else FactName.ZOOKEEPER_STORAGE, values)
     volumes = {
@@ -269,6 +276,8 @@ def _old_layout(values: Any, source: str, description: Description) -> list[_Mem
     count = count_at(values, "replicaCount", low=1) or 1
     site = Site("kafka", origin_at(values, source), count, is_broker=True, is_voter=is_kraft)
     _add_site(site, values, settings, description)
+    # Record where `advise --patch` can add a setting: in `config` if that is used. Otherwise under the chart's own key
+    # for the setting (`named`), or else in extraEnvVars. It adds brokers (`size`) only if that adds no voter.
     slot, named = lines_slot(_properties(at(values, "config"))), None
     if slot is None and (top := yaml_slot(values, (), Syntax.MAP)):
         slot = yaml_slot(values, ("extraEnvVars",), Syntax.ENTRIES, "KAFKA_CFG_")

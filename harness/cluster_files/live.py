@@ -50,8 +50,10 @@ from fencepost.model.configuration.properties_file import Property
 #: How long one request may take, in seconds.
 TIMEOUT_S = 10.0
 _TOPICS_PER_REQUEST = 500
-#: Resource types and a source of DescribeConfigs.
-_TOPIC, _BROKER, _DEFAULT_CONFIG = 2, 4, 5
+#: The resource types of DescribeConfigs, and its config source for a value that was not set.
+_TOPIC, _BROKER = 2, 4
+_DEFAULT_CONFIG = 5
+#: Kafka's error codes.
 _UNKNOWN_TOPIC, _LEADER_NOT_AVAILABLE = 3, 5
 #: Features of the cluster -> the model's property.
 _FEATURES = {"eligible.leader.replicas.version": ELR, "kraft.version": DYNAMIC_QUORUM}
@@ -138,7 +140,10 @@ class _Reader:
         return description
 
     def _add_reassignments(self, description: Description, controller: int | None) -> None:
-        """Without an answer, as before Kafka 2.4, the fact has no source."""
+        """Apply the running reassignments to the topics, and record that they are known.
+
+        Without an answer, as before Kafka 2.4, nothing is recorded. `advise` then reports that one may be running.
+        """
         if ListPartitionReassignmentsRequest.API_KEY not in api_keys(self._client):
             return
         request = ListPartitionReassignmentsRequest(timeout_ms=int(self._timeout_s * 1000), topics=None)
@@ -287,6 +292,7 @@ class _Reader:
     def _kraft_members(
         self, settings: dict[int, list[Property]], has_racks: bool
     ) -> list[tuple[int, str, Sequence[Property]]]:
+        """Return (node id, process.roles, settings) of each broker, then of each dedicated controller."""
         self._watch.begin("reading the quorum")
         voters = self._voters()
         versions = self._ask(

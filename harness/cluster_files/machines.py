@@ -142,6 +142,7 @@ def _rivals(sites: Sequence[Site]) -> Iterator[tuple[Site, Site]]:
 
 
 def _separation(one: Site, other: Site) -> Fact | None:
+    """Return the proof that two sites never share a machine: disjoint node selectors, or a rule. None without one."""
     if any(values.isdisjoint(other.allowed[label]) for label, values in one.allowed.items() if label in other.allowed):
         return shown(FactName.MACHINES, f"{NODES} have different hosts", one.origin)
     rules = [rule for own, rival in ((one, other), (other, one)) for rule in own.rules if rule.covers(rival)]
@@ -155,6 +156,7 @@ def _separation(one: Site, other: Site) -> Fact | None:
 
 
 def _of_disks(one: Site, other: Site, apart: Fact) -> Fact:
+    """Return whether two sites have separate disks. Local disks are separate if the machines are (`apart`)."""
     if one.disk is other.disk is Disk.SHARED:
         return without_source(
             FactName.DISKS, f"the nodes of {NODES} may share a volume", one.origin, "give each its own"

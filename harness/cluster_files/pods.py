@@ -1,4 +1,12 @@
-"""The containers of a StatefulSet or Deployment: their variables, scripts, configuration files and volumes."""
+"""The containers of a StatefulSet or Deployment: their variables, scripts, configuration files and volumes.
+
+Each container is converted to a `Service`, the record that is also used for a Docker Compose service, so that the
+same code can find Kafka's settings in both. Its `site` says on which machines and disks the pods may run, and its
+`slot` is where `advise --patch` can add a variable.
+
+Manifests are parsed YAML. `at` and its typed variants follow a path of keys, and return None or an empty value if a
+key is missing. A `Text` is a string that knows its `origin`, a file and line.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -143,6 +151,7 @@ def _value_from(source: Any, workload: str, ordinal: int, maps: ConfigMaps) -> s
 
 
 def _disk(pod: Any, workload: Any, replicas: int) -> Disk:
+    """Return whether each pod claims its own volume, may share a network volume, or uses its machine's disk."""
     kinds = {kind for volume in list_at(pod, "volumes") for kind in mapping_at(volume)}
     if list_at(workload, "spec", "volumeClaimTemplates") or ("persistentVolumeClaim" in kinds and replicas == 1):
         return Disk.CLAIMED
@@ -150,7 +159,9 @@ def _disk(pod: Any, workload: Any, replicas: int) -> Disk:
 
 
 def pod_volumes(container: Any, pod: Any, workload: Any = None, is_pinned: bool = False) -> dict[str, str | None]:
-    """`Service.volumes`.
+    """Map each mount path to None if its data outlives the pod, or else to a reason such as "on emptyDir".
+
+    The reason has the type `Unsure` if the data may or may not survive.
 
     is_pinned: the pod always runs on the same machine.
     """

@@ -44,16 +44,18 @@ def broker_properties(settings: Iterable[Reported]) -> list[Property]:
         "metadata.log.dir",
         "auto.create.topics.enable",
     }
-    if values.get("process.roles"):
-        deciding -= {"broker.id"} if "node.id" in values else set()
-    else:
-        deciding -= {"node.id"}
+    # A broker reports its id under two names. Keep the one of its mode.
+    if not values.get("process.roles"):
+        deciding.discard("node.id")
+    elif "node.id" in values:
+        deciding.discard("broker.id")
     kept = []
     for item, is_default, _ in listed:
-        field = server_fields().get(item.name)
+        field = server_fields().get(item.name)  # None if the simulator does not have this setting
         is_a_feature = item.name in _OF_FEATURES and bool(values.get("process.roles"))
         differs = field is not None and item.value != field_text(field, field.default) and not is_a_feature
-        if item.name == "log.dir" or (differs if is_default else (field or item.name in deciding)):
+        matters = differs if is_default else (field or item.name in deciding)
+        if matters or item.name == "log.dir":  # even its default matters, because that is in /tmp
             kept.append(item)
     return kept
 

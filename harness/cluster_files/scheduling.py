@@ -1,4 +1,4 @@
-"""The rules by which Kubernetes and Docker put nodes on machines.
+"""Reads the scheduling rules of Kubernetes and Docker, so that `advise` knows which nodes may fail with one machine.
 
 - **Compose** runs everything on one machine. Named volumes and relative paths are on one disk. With `deploy.placement`
   or an overlay network the file is for Swarm, where `max_replicas_per_node: 1` and `==` constraints separate nodes.
@@ -43,11 +43,18 @@ def in_swarm(site: Site, placement: Any) -> Site:
 
 
 def in_kubernetes(site: Site, pod: Any, namespace: str | None = None) -> Site:
-    """Apply a pod's spec, or values that have the same keys."""
+    """Return the site (a set of pods with the same spec) with the scheduling rules of that spec.
+
+    This fills in `allowed`, which maps a label of machines to its permitted values, and `rules`. Each `Rule` has the
+    file and line that state it, and a predicate for the sites whose machines these pods avoid.
+
+    pod: a pod's spec, or Helm values that have the same keys.
+    """
     site = replace(site, allowed=_allowed(pod), rules=(*site.rules, *_rules(site, pod, namespace)))
     for term in list_at(pod, "affinity", "podAffinity", _REQUIRED):
         if text_at(term, "topologyKey") == HOSTNAME and _selects(term, site):
             return site.on_machine(f"the machine of {site.name}")
+    # Two pods that need the same port of the host cannot run on one machine.
     if as_flag(text_at(pod, "hostNetwork") or ""):
         return one_per_machine(site, pod["hostNetwork"].origin)
     ports = [text_at(port, "hostPort") for one in list_at(pod, "containers") for port in list_at(one, "ports")]
@@ -78,6 +85,7 @@ def _allowed(pod: Any) -> dict[str, frozenset[str]]:
 
 
 def _rules(site: Site, pod: Any, namespace: str | None) -> Iterator[Rule]:
+    """Yield a rule for each required anti-affinity in this namespace, and for each strict spread constraint."""
     for term in list_at(pod, "affinity", "podAntiAffinity", _REQUIRED):
         namespaces = list_at(term, "namespaces")
         is_here = namespace in namespaces if namespaces else not at(term, "namespaceSelector")
@@ -86,6 +94,7 @@ def _rules(site: Site, pod: Any, namespace: str | None) -> Iterator[Rule]:
     for term in list_at(pod, "topologySpreadConstraints"):
         is_strict = text_at(term, "maxSkew") == "1" and text_at(term, "whenUnsatisfiable") in (None, "DoNotSchedule")
         key = _topology(term)
+        # Spreading over zones separates the pods only if there are no more pods than zones.
         if key and is_strict and _selects(term, site) and (key == HOSTNAME or site.count <= ASSUMED_ZONES):
             yield Rule(key.origin, partial(_selects, term), needs_machines=True)
 
@@ -107,6 +116,7 @@ def _selects(term: Any, site: Site) -> bool:
 
 
 def _fits(expression: Any, labels: Mapping[str, str | None]) -> bool:
+    """Evaluate one of `matchExpressions`. A label whose value is not known (None) counts as in any list."""
     key = str(at(expression, "key"))
     is_in = key in labels and labels[key] in (None, *list_at(expression, "values"))
     results = {"In": is_in, "NotIn": not is_in, "Exists": key in labels, "DoesNotExist": key not in labels}

@@ -74,6 +74,7 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     maps, description = _config_maps(documents), Description(is_whole=True, platform=Platform.KUBERNETES)
     containers = _containers(documents, maps)
     ensemble = [_zookeeper(one, maps) for one in containers if is_zookeeper(one.service)]
+    # Keep the first Kafka container of each workload.
     nodes = {id(one.workload): one for one in reversed(containers) if _runs_kafka(one, maps)}
     groups = [
         (one, [_pod(one, ordinal, maps, bool(ensemble), description) for ordinal in range(one.service.replicas)])
@@ -165,13 +166,19 @@ def _mounted(container: Container, maps: ConfigMaps) -> list[tuple[str, Text]]:
 def _pod(
     container: Container, ordinal: int, maps: ConfigMaps, has_zookeeper: bool, description: Description
 ) -> list[Property]:
-    """The properties with which one pod starts."""
+    """The properties with which one pod starts.
+
+    They come from its environment, a mounted server.properties and its start script. This also records in the
+    description whether its logs outlive it, and where `advise --patch` can add a setting.
+    """
     _check_complete(container, maps, description)
     files, scripts = _mounted(container, maps), _scripts(container, maps)
     variables = container.variables(ordinal, maps)
     exported, settings = script_settings(scripts, variables)
     variables = list({item.name: item for item in (*variables, *exported)}.values())
     file = filled_in(_server_file(container, files, " ".join(scripts)), variables)
+    # HIDDEN marks a value that the manifests do not show. As "${}" it passes through the image's conversion of
+    # variables, and `_visible` then treats it like any other computed value.
     service = replace(
         container.service,
         command=" ".join(scripts),
@@ -250,6 +257,7 @@ def _visible(properties: Sequence[Property]) -> list[Property]:
         elif item.name in DIRECTORY_SETTINGS:
             kept.append(replace(item, value=with_computed_parts(item.value)))
         elif item.name in ("zookeeper.connect", _BOOTSTRAP):
+            # Of these lists only the number of addresses matters, so computed parts do no harm.
             kept.append(replace(item, value=re.sub(r"\$\{[^}]*\}|\$\(\w+\)|\$\w*", "x", item.value)))
         elif item.name == _VOTERS and "," in item.value:
             kept.append(item)
@@ -258,6 +266,7 @@ def _visible(properties: Sequence[Property]) -> list[Property]:
 
 def _check_one_cluster(groups: Sequence[_Group]) -> None:
     def store(pod: Sequence[Property]) -> str:
+        """Return the addresses of the pod's metadata store without domains, so that zk and zk.svc are equal."""
         values = values_of(pod)
         return re.sub(r"\.[^:,]*|\s", "", values.get("zookeeper.connect") or values.get(_VOTERS, ""))
 

@@ -70,9 +70,12 @@ def place_on_host(path: str) -> str | None:
 
 
 def storage_fact(name: FactName, place: str | None, origin: str, remedy: str) -> Fact:
-    """The fact for logs in this place.
+    """Return the statement "these logs survive a restart" as true, false or open. `advise` relies on it.
 
-    place: None for a lasting volume.
+    place: None for a lasting volume (true), words such as "on tmpfs" (false), or an `Unsure` (open).
+    origin, remedy: the file and line that show it, and what the user should change there.
+
+    NODES is a placeholder, which `Fact.about` fills with the names of the nodes.
     """
     if place is None:
         return shown(name, f"the logs of {NODES} are on a lasting volume", origin)
@@ -146,6 +149,7 @@ def note_host_storage(description: Description) -> None:
 
 
 def _without_folder(source: str, properties: Sequence[Property], description: Description) -> Fact:
+    """Return the fact for a node without log.dirs. Only its own complete file proves that Kafka's default applies."""
     if description.has_node_files:
         fact = host_storage(FactName.STORAGE, Property("log.dirs", KAFKAS_DIRECTORY, source))
         return replace(fact, source=Source.DEFAULT)
@@ -197,6 +201,7 @@ def volatile_place(directories: Sequence[str], volumes: Volumes) -> str | None:
 
 
 def _place_of(directory: str, volumes: Volumes) -> str | None:
+    """Return the place of the innermost volume that has the directory. An unknown path may be on any volume."""
     mounted = [target for target in volumes if _is_under(directory, target)]
     if mounted:
         return volumes[max(mounted, key=len)]

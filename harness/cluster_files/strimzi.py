@@ -111,8 +111,10 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
         for role in _ROLES:
             if not any(role in roles for _, roles, _ in members):
                 raise PropertyError(f"{origin_of(cluster)}: no KafkaNodePool has the role {role}; give all pools")
-    description.nodes, description.is_whole = counted_nodes(source, members), True
-    # A patch adds brokers only where that adds no controller.
+    description.nodes = counted_nodes(source, members)
+    description.is_whole = True  # these are all the nodes, not examples
+    # Record where `advise --patch` can edit the file: `config` for a setting, and `replicas` for more brokers. It adds
+    # brokers only where that adds no controller.
     of_brokers = [pool["spec"] for pool in pools if list_at(pool, "spec", "roles") == ["broker"]]
     if on_zookeeper and not uses_pools:
         of_brokers = [kafka]
@@ -213,9 +215,13 @@ def _members(
 
 
 def _add_site(site: Site, spec: Any, cluster: Any, description: Description) -> None:
-    """Add a site, a set of pods with the same storage and placement: a pool, spec.kafka or spec.zookeeper."""
+    """Add a site, a set of pods with the same storage and placement: a pool, spec.kafka or spec.zookeeper.
+
+    `advise` needs this to know whether a restart erases a log, and whether two nodes may share a machine.
+    """
     part = "zookeeper" if spec is at(cluster, "spec", "zookeeper") else "kafka"
     name = FactName.STORAGE if part == "kafka" else FactName.ZOOKEEPER_STORAGE
+    # A storage type -> why its data does not outlive the pod, or None if it does.
     places = {"persistent-claim": None, "ephemeral": "on emptyDir"}
     types = _storage_types(spec)
     for kind in types:

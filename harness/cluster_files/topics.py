@@ -1,4 +1,9 @@
-"""A user's topics: their own settings, the placement of their replicas, and the spec that simulates one of them."""
+"""A user's topics: their own settings, the placement of their replicas, and the spec that simulates one of them.
+
+The readers of cluster files produce `Topic`s. A `RunSpec` is the input of one simulation, in which all topics have
+the same settings: `properties` are the brokers', `sources` says where each came from, and `topic_config` has the
+overrides of `--topic-config`. So the caller picks one topic, such as the `weakest`, and applies it `with_topic`.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence

@@ -92,7 +92,9 @@ class _Builder:
             value, size, height = self._anchors[event.anchor]
             self._count(size, depth + height, line)
             return value
-        values_before, deepest_before, self._deepest = self._values, self._deepest, depth
+        # Measure the size and height of this value alone, because each alias of it counts against the limits again.
+        values_before, deepest_before = self._values, self._deepest
+        self._deepest = depth
         self._count(1, depth, line)
         if isinstance(event, yaml.ScalarEvent):
             value = None if not event.style and event.value in _NULLS else Text(event.value, self._source, line)

@@ -75,13 +75,15 @@ def analyse(
     meter = budget or Unlimited()
     evidence = Evidence()
     uncommitted = "consumers read uncommitted records" if read_uncommitted else None
+    # For each group of anomalies: why the options allow it, or None if it is a violation.
     contract = Contract(
-        uncommitted,
-        None if final_polls else "the history does not end with polls of every log",
-        uncommitted or ("sends are never isolated" if write_dependencies else None),
+        uncommitted_reads=uncommitted,
+        unseen=None if final_polls else "the history does not end with polls of every log",
+        information_cycles=uncommitted or ("sends are never isolated" if write_dependencies else None),
     )
     found: list[Anomaly] = []
     try:
+        # Index who sent and who polled each value, and at which offset. All detectors read this.
         view = LogView(log_operations(metered(calls, meter), evidence, meter.spend), contract, meter.spend)
         for detect in DETECTORS.values():
             for anomaly in metered(detect(view), meter):
@@ -97,6 +99,7 @@ def analyse(
 
 
 def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
+    """Count for the report what was checked and what was not. A record is due if a final poll had to return it."""
     unplaced = 0
     for operation in paced(view.operations, budget.spend):
         for key, records in operation.polls.items():
@@ -117,6 +120,7 @@ def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
 
 
 def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
+    """Record the reasons why finding no anomaly would prove nothing. Each turns `valid` into `unknown`."""
     if not any(operation.type == OK and operation.has_poll for operation in view.operations):
         evidence.gap(
             "nothing was tested: no poll succeeded"
@@ -149,13 +153,13 @@ def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
 MODEL = AnomalyModel(
     "send/poll histories of logs with offsets, such as Kafka's partitions (Jepsen's Kafka workload)",
     analyse,
-    {
+    options={
         "read_uncommitted": "consumers ran at read_uncommitted, which allows G1a, G1c, precommitted-read and "
         "torn-transaction",
         "final_polls": "the history ends with polls that caught up with every log (default); `no` allows unseen and "
         "torn-transaction",
         "write_dependencies": "also look for cycles through the order of sends",
     },
-    KINDS,
-    FUNCTIONS,
+    kinds=KINDS,
+    functions=FUNCTIONS,
 )

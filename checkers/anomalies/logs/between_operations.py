@@ -7,6 +7,9 @@ were not committed.
 An `assign` or `subscribe` that did not fail resets the poll and send positions of all logs that it does not name. A
 seek to the beginning resets all poll positions, but no send position. While a process is subscribed, the group may
 reassign its partitions at any time, so its skipped and repeated records are reported as allowed.
+
+`log.distance(a, b)` counts known records, not offsets, because transaction markers leave gaps in the offsets. It is
+1 if b directly follows a, more after a skip, and less if b is not later than a.
 """
 
 from collections.abc import Iterator
@@ -37,7 +40,7 @@ def poll_skips(view: LogView) -> Iterator[Anomaly]:
                     "values": [plain_value(last.value), plain_value(first.value)],
                     "skipped": [plain_value(record.value) for record in skipped],
                 },
-                allowed,
+                allowed=allowed,
             )
 
 
@@ -52,7 +55,7 @@ def nonmonotonic_polls(view: LogView) -> Iterator[Anomaly]:
                 f"{later.words()}, went back to {first.words()}",
                 (earlier.number, later.number),
                 {"key": key, "values": [plain_value(last.value), plain_value(first.value)]},
-                allowed,
+                allowed=allowed,
             )
 
 

@@ -1,6 +1,9 @@
 """Polls of uncommitted records: G1a (aborted read) and precommitted-read.
 
 The records of a transaction become visible only when it commits, even to the transaction itself.
+
+These are checks of Jepsen's Kafka workload. A key names a partition, and `view.writers[key][value]` is the operation
+that sent a value. Both anomalies are reported as allowed if the consumers ran at read_uncommitted.
 """
 
 from collections.abc import Iterator
@@ -30,7 +33,7 @@ def aborted_reads(view: LogView) -> Iterator[Anomaly]:
                             f"{writer.words()}, failed and must never be seen",
                             (writer.number, operation.number),
                             {"key": key, "value": plain_value(record.value), "offset": record.offset},
-                            view.contract.uncommitted_reads,
+                            allowed=view.contract.uncommitted_reads,
                         )
 
 
@@ -43,6 +46,7 @@ def precommitted_reads(view: LogView) -> Iterator[Anomaly]:
         for key, records in operation.polls.items():
             own = {record.value for record in operation.sends.get(key, [])}
             for record in records:
+                # If the value was sent twice, the poll may have seen the other send.
                 if record.value in own and not view.is_resent(key, record.value):
                     yield _precommitted(operation, key, record.value, view.contract.uncommitted_reads)
                     break
@@ -55,5 +59,5 @@ def _precommitted(operation: LogOperation, key: str, value: object, allowed: str
         f"consumer sees a record only once its transaction has committed",
         (operation.number,),
         {"key": key, "value": plain_value(value)},
-        allowed,
+        allowed=allowed,
     )

@@ -3,6 +3,9 @@
 An operation depends on the sender of a record that it polled (wr), and on the sender of the record right before one of
 its own (ww). The ww edges are optional: sends of transactions interleave, so cycles with ww edges are normal. There are
 no anti-dependencies, because a poll need not reach the end of the log. The search is in `transactions.cycles`.
+
+Example of G1c: T1 polls a record of T2, and T2 polls a record of T1, so each committed before the other. G0 is a
+cycle of ww edges alone. The variants also use the order of one process, or of real time.
 """
 
 from collections.abc import Iterable, Iterator
@@ -28,10 +31,10 @@ def dependency_cycles(view: LogView, write_dependencies: bool, budget: Budget) -
         operation for operation in view.operations if operation.type != FAIL and (operation.sends or operation.polls)
     ]
     graph = DependencyGraph(operations, budget.spend)
-    place = {operation.number: node for node, operation in enumerate(operations)}
-    _link_polls(view, graph, metered(operations, budget), place)
+    node_of = {operation.number: node for node, operation in enumerate(operations)}
+    _link_polls(view, graph, metered(operations, budget), node_of)
     if write_dependencies:
-        _link_sends(view, graph, place)
+        _link_sends(view, graph, node_of)
     graph.link_processes()
     graph.link_real_time()
     for cycle in find_cycles(graph, budget):
@@ -40,17 +43,22 @@ def dependency_cycles(view: LogView, write_dependencies: bool, budget: Budget) -
 
 
 def _link_polls(
-    view: LogView, graph: DependencyGraph, operations: Iterable[LogOperation], place: dict[int, int]
+    view: LogView, graph: DependencyGraph, operations: Iterable[LogOperation], node_of: dict[int, int]
 ) -> None:
     for node, operation in enumerate(operations):
         for key, records in operation.polls.items():
             for record in records:
                 writer = view.writers.get(key, {}).get(record.value)
                 if writer is not None and writer.type != FAIL and not view.is_resent(key, record.value):
-                    graph.link(place[writer.number], node, WR, EdgeReason(key, record.value))
+                    graph.link(node_of[writer.number], node, WR, EdgeReason(key, record.value))
 
 
-def _link_sends(view: LogView, graph: DependencyGraph, place: dict[int, int]) -> None:
+def _link_sends(view: LogView, graph: DependencyGraph, node_of: dict[int, int]) -> None:
+    """Add a ww edge between the senders of consecutive records of each log.
+
+    A record breaks the chain if its sender is in doubt: its offset has several values, its value is at several
+    offsets or was sent twice, or its send is unknown or failed.
+    """
     for key, log in view.logs.items():
         writers = view.writers.get(key, {})
         previous = None
@@ -61,7 +69,7 @@ def _link_sends(view: LogView, graph: DependencyGraph, place: dict[int, int]) ->
                 previous = None
                 continue
             if previous is not None:
-                graph.link(place[previous[0].number], place[writer.number], WW, EdgeReason(key, previous[1], value))
+                graph.link(node_of[previous[0].number], node_of[writer.number], WW, EdgeReason(key, previous[1], value))
             previous = writer, value
 
 

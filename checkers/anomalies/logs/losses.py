@@ -76,7 +76,7 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
                 "count": len(records),
                 "values": [plain_value(record.value) for record in records[:KEPT_VALUES]],
             },
-            view.contract.unseen or (None if is_due else NO_FINAL_POLL),
+            allowed=view.contract.unseen or (None if is_due else NO_FINAL_POLL),
             is_undecided=not (view.contract.unseen or is_due),
         )
 

@@ -1,4 +1,10 @@
-"""Checks that offsets and records match one to one: inconsistent-offsets and duplicate."""
+"""Checks that offsets and records match one to one: inconsistent-offsets and duplicate.
+
+These are checks of Jepsen's Kafka workload. `view.logs` has what all sends and polls show of each partition. Its
+`offsets` and `values` are parallel lists: each known offset, and the values seen there, each with the first
+operation that saw it (its witness). `positions` maps a value to its indexes in these lists. `view.resent` has the
+sends of each value that was sent more than once.
+"""
 
 from collections.abc import Iterator
 

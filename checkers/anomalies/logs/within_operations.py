@@ -2,6 +2,10 @@
 
 Each detector compares consecutive records of one operation in one log, whatever the operation's result. The poll
 detectors skip logs that the operation's rebalance log lists as reassigned.
+
+These are checks of Jepsen's Kafka workload; "int" means internal. A log is a partition, and `view.logs` has what the
+whole history shows of each. Its `distance(a, b)` counts known records, not offsets, because transaction markers
+leave gaps in the offsets. It is 1 if b directly follows a, more after a skip, and less if b is not later than a.
 """
 
 from collections.abc import Iterator
@@ -100,7 +104,7 @@ def _skip(
             "values": [plain_value(earlier.value), plain_value(later.value)],
             "skipped": [plain_value(record.value) for record in skipped],
         },
-        allowed,
+        allowed=allowed,
     )
 
 

@@ -20,13 +20,16 @@ _OPTIONS = {
 }
 
 LIST_APPEND = AnomalyModel(
-    "transactions that append to lists and read them (Elle's list-append)", list_append.analyse, _OPTIONS, LIST_KINDS
+    "transactions that append to lists and read them (Elle's list-append)",
+    list_append.analyse,
+    options=_OPTIONS,
+    kinds=LIST_KINDS,
 )
 
 RW_REGISTER = AnomalyModel(
     "transactions that write and read registers (Elle's rw-register)",
     rw_register.analyse,
-    {
+    options={
         **_OPTIONS,
         "wfr_keys": "assume that a transaction's write of a key is later than the version that it read",
         "sequential_keys": "assume that each process sees the versions of a key in order",
@@ -37,5 +40,5 @@ RW_REGISTER = AnomalyModel(
         "all_anomalies": "also in a history of over 20,000 transactions, list the anomalies that the "
         "verdict does not depend on",
     },
-    REGISTER_KINDS,
+    kinds=REGISTER_KINDS,
 )

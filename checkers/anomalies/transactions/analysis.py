@@ -69,7 +69,7 @@ class AnalysisState:
 
     def admit(self, history: Observations) -> bool:
         """Record the evidence of the history. Return False if nothing can be inferred from it."""
-        if history.repeated:
+        if history.repeated:  # a value is not unique, so a read does not identify its writer
             self.evidence.gap(history.repeated[0])
             return False
         self.evidence = evidence_of(history, self.budget.spend)
@@ -94,6 +94,7 @@ class AnalysisState:
             graph.link_real_time()
         self.add(anomaly.in_one_line() for anomaly in chain.from_iterable(metered(direct, self.budget)))
         self.add(explain(graph, cycle, wording) for cycle in find_cycles(graph, self.budget))
+        # All anomalies so far are allowed. But some levels forbid a special case of a cycle that they otherwise allow.
         if self.anomalies and not self.violated:
             read_only = {
                 node

@@ -2,6 +2,11 @@
 
 A check is *complete* if it rejects every history that the level forbids. Every check is sound: what it rejects, the
 level forbids. `exact.levels` decides what is listed here, where it can.
+
+The search is Elle's: it infers dependencies from reads and looks for cycles, which have Adya's names (G-single has
+one anti-dependency, G2-item several). It misses cycles that depend on an order of writes that no read shows. A read
+of a list shows the order of all earlier appends, and a read of a register shows none. So `serializable` is complete
+for lists, but not for registers. The texts here go into the report of a level that stays undecided.
 """
 
 from collections.abc import Iterable
@@ -59,8 +64,9 @@ def not_looked_for(levels: Iterable[str], anomalies: Iterable[str] = (), *, list
         if missing:
             incomplete[level] = "; ".join(missing)
     for anomaly in anomalies:
+        # The user has named an anomaly. With its special cases it amounts to a level, and has that level's limits.
         kinds = forbidden((), [anomaly])
-        if "G2-item" in kinds and lists:
+        if "G2-item" in kinds and lists:  # like serializable
             continue
         if "G2-item" in kinds or "G-single" in kinds:
             incomplete[anomaly] = UNREAD if lists else UNORDERED

@@ -21,13 +21,18 @@ from fencepost.histories.notation import key_name
 
 
 def evidence_of(history: Observations, spend: Spend) -> Evidence:
-    """Count the checked reads and find the gaps. Propagates the exceptions of `spend`."""
+    """Count the checked reads and find the gaps. Propagates the exceptions of `spend`.
+
+    A gap is a reason why finding no anomaly would prove nothing. `history.possible` has the transactions that did
+    not fail. In `history.reads`, the reader and the source (the writer of what it read) are indexes into that list.
+    The source is INITIAL for the initial state, and None if none of them wrote the value.
+    """
     evidence = Evidence()
     reads, observing = len(history.reads), 0
-    for place, key, value, source in paced(history.reads, spend):
-        if source is None or source == place:  # a list may show other writers before its last element
+    for reader_index, key, value, source in paced(history.reads, spend):
+        if source is None or source == reader_index:  # a list may show other writers before its last element
             writers = history.writers.get(key, {})
-            if any(writers.get(element, place) != place for element in reversed(history.seen(value))):
+            if any(writers.get(element, reader_index) != reader_index for element in reversed(history.seen(value))):
                 observing += 1
         elif source != INITIAL:
             observing += 1
@@ -68,12 +73,13 @@ def _without_observed_writes(history: Observations) -> list[str]:
         acknowledged.sort(key=lambda writer: writer.ret or 0)
     updating = {writer.number for acknowledged in writers.values() for writer in acknowledged}
     skewed = False
-    for place, key, _, _ in history.reads:
-        reader = history.possible[place]
+    for reader_index, key, _, _ in history.reads:
+        reader = history.possible[reader_index]
         writer = next((writer for writer in writers.get(key, ()) if writer is not reader), None)
         if writer is None:
             continue
-        if reader.number not in updating or (writer.ret or 0) < reader.call or writer.process == reader.process:
+        is_concurrent = (writer.ret or 0) >= reader.call and writer.process != reader.process
+        if reader.number not in updating or not is_concurrent:
             return [
                 f"no read shows a write of another transaction (for example, {reader.words()} missed the write of "
                 f"{writer.words()} to {key_name(key)}): a database that loses every write gives the same history"

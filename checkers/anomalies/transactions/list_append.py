@@ -3,6 +3,13 @@
 Reads show the version order (see `list_order`), so nearly every dependency can be inferred. If an anomaly breaks that
 order (incompatible-order, duplicate-elements), the longest read decides it. Source: Kingsbury and Alvaro, *Elle* (VLDB
 2020), and elle.list-append of jepsen-io/elle.
+
+Example: a read of x = [1, 2] shows that the appender of 1 came before that of 2 (a ww edge), and that one before the
+reader (wr). The reader came before whoever appends next (rw). A cycle of such edges is an anomaly. The steps are:
+
+1. Find the anomalies that single reads show, and the cycles.
+2. For weak levels such as read atomic, find reads that miss an append of a transaction that they must see.
+3. If a level depends on the order of appends that nobody read (`findings.incomplete`), search all such orders.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -95,6 +102,7 @@ def _decide(order: ListOrder, findings: AnalysisState, exact: bool) -> None:
     if not kinds:  # without any cycle, the history is serializable
         findings.incomplete = {}
     elif kinds.isdisjoint(("G1a", "dirty-update", "incompatible-order")):
+        # No aborted append was read and the reads agree, so neither can hide a write cycle.
         findings.incomplete = {name: missing for name, missing in findings.incomplete.items() if missing != ABORTED}
     if exact and findings.incomplete and not findings.violated:
         spend = findings.budget.spend
@@ -126,6 +134,7 @@ def _graph(order: ListOrder, budget: Budget) -> DependencyGraph:
     """Build the graph with the ww, wr and rw edges."""
     possible = order.history.possible
     graph = DependencyGraph(possible, budget.spend)
+    # A version of a list is (key, (its last element,)), or (key, ()) if it is empty.
     readers: dict[tuple[Any, Elements], list[int]] = {}
     overwriters: dict[tuple[Any, Elements], dict[int, EdgeReason]] = {}
     for node, transaction in enumerate(metered(possible, budget)):

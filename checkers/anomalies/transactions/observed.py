@@ -2,6 +2,9 @@
 
 A transaction *observes* another if one of its reads shows a write of the other. A register shows one write; a list
 shows every append in it. The *source* of a read is the last other transaction whose write it shows.
+
+The checks of read atomic and causal consistency, and the exact search for stronger levels, start from this index.
+Transactions are numbered by their place among those that did not fail. INITIAL is the source of the initial state.
 """
 
 from collections.abc import Mapping, Sequence
@@ -91,6 +94,7 @@ class Observed:
         return self._orders[sessions]
 
     def _sorted(self, earlier: Sequence[list[int]]) -> list[int]:
+        """Sort topologically by an iterative depth-first search. A parent that is still on the stack means a cycle."""
         completions = [inf if transaction.ret is None else transaction.ret for transaction in self.transactions]
         order: list[int] = []
         finished: list[bool | None] = [None] * len(earlier)  # None until it is visited

@@ -65,10 +65,11 @@ def _cycles(kind: str, graph: DependencyGraph, states: _States, spend: Spend) ->
         cycle = Cycle(kind, [], [])
         for place, state in enumerate(path):
             following = path[(place + 1) % len(path)]
+            # A junction is a helper node that bundles rw edges. Leave it out, and record the direct edge.
             if graph.is_junction(state // 2):
                 graph.bypass(path[place - 1] // 2, state // 2, following // 2)
             elif states[state][following]:
                 cycle.nodes.append(state // 2)
                 cycle.edges.append(states[state][following])
-        if RW in cycle.edges:
+        if RW in cycle.edges:  # without one it is a G0 or G1c, which the general search finds
             yield cycle

@@ -111,6 +111,8 @@ def analyse(
     with findings.within_budget():
         field = transaction_order if isinstance(transaction_order, str) else ",".join(transaction_order)
         history = _observations(transactions(metered(calls, findings.budget), "w", field), hashable(initial))
+        # A long history without assumptions first gets the cheaper check. Otherwise search for cycles, and then, for
+        # the levels that this leaves open (`findings.incomplete`), through all orders of the writes.
         is_assumed = bool(requested or field)
         is_short = all_anomalies or len(history.possible) <= LONG_HISTORY
         if findings.admit(history) and (is_short or is_assumed or not _decide_directly(history, findings, exact)):
@@ -125,6 +127,7 @@ def analyse(
     model = _IMPLIED_BY[contradicted]
     findings.notes.append(f"the anomalies rest on an assumption that {model} implies: {_PROMISES[contradicted]}")
     report = conclude(findings, consistency_models, anomalies, exact=exact)
+    # The anomalies say nothing about a level that does not imply the assumption.
     report.impossible_models = [level for level in report.impossible_models if level in implying(model)]
     report.weakest_impossible = weakest(report.impossible_models)
     return report
@@ -163,7 +166,10 @@ def _decide_directly(history: Observations, findings: AnalysisState, exact: bool
 
 
 def _may_have_cycles(seen: Observed, kinds: set[str]) -> bool:
-    """Whether a G1c of one of these kinds is possible, and not left to the exact search."""
+    """Whether a forbidden cycle of reads-from, process and real-time edges (G1c) needs a search of the graph.
+
+    It does if real time counts and the exact search will not check it, or if a topological sort fails.
+    """
     if "G0" + REALTIME in kinds and NO_PREFIX_ORDER + REALTIME not in kinds:
         return True
     return not seen.order(sessions=any(kind.endswith(PROCESS) for kind in kinds))

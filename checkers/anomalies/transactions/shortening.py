@@ -2,6 +2,11 @@
 
 The graph stores only a transitive reduction of these orders, so a path from an early transaction to a late one may pass
 dozens of others. One edge explains the same: the first completed before the second began.
+
+A cycle of transactions is an anomaly, and a short one is easier to read. `edges[i]` is the kind of the edge from
+`nodes[i]` to the next node. An rw edge says that the next transaction overwrote what this one read. These edges
+decide the anomaly's name, so they must stay. The name's suffix, -process or -realtime, says which orders may be
+used.
 """
 
 from collections.abc import Sequence
@@ -40,6 +45,7 @@ def shortened(
         orders = 0
     if not orders:
         return nodes, edges
+    # Rotate the cycle so that it ends with an edge that stays: an rw edge, or else another data edge.
     last = next((place for place, edge in enumerate(edges) if edge == RW), None)
     if last is None:
         last = next(place for place, edge in enumerate(edges) if not edge & _ORDERS)
@@ -47,6 +53,7 @@ def shortened(
     kept_nodes, kept_edges = [], []
     place = 0
     while place < len(nodes):
+        # Jump to the furthest node before the next such edge that one order edge reaches.
         end = next(at for at in range(place, len(nodes)) if edges[at] == RW or at == len(nodes) - 1)
         step, edge = place + 1, edges[place]
         for further in range(end, place + 1, -1):

@@ -6,6 +6,10 @@ follows. The weak levels demand that a read misses no write of a visible transac
 
 `missed` explains a read that plainly lacks such a write. `cycle` explains reads of registers that force the writes into
 a circular order.
+
+Transactions are numbers. `seen.written[t]` has the last value that t wrote to each key, and `seen.observed[t]` maps
+each writer that t saw to the index of that read in `seen.reads[t]`. A read's `source` is the writer of its value.
+Each sentence is also recorded as a step for the JSON report.
 """
 
 from collections.abc import Mapping, Sequence

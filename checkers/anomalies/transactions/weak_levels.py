@@ -63,13 +63,14 @@ def check_weak_levels(
     absent: set[str] = set()
     start = len(findings.anomalies)
     for kind in reversed(wanted):  # the strongest first, so that one check is enough for a valid history
+        # A special case of an anomaly that is absent is absent too.
         if absent & implied(kind):
             continue
         check = _Check(seen, kind, overwritten, findings.budget.spend)
         if not check.order:
             _skip(kind, findings)
         elif cases := check.cases():
-            findings.anomalies[start:] = cases
+            findings.anomalies[start:] = cases  # replace those of the more general kind
         else:
             absent.add(kind)
 
@@ -110,6 +111,7 @@ class _Check:
         missed: dict[int, Visible] = {}
         constraints: list[Visible] = []
         for writer, read in paced(pairs, self._spend):
+            # The read must see this writer. If its source is known to be older, no commit order can help.
             if read.source == INITIAL or (self._lists and self._place[writer] > self._place[read.source]):
                 missed.setdefault(read.reader, (writer, read))
                 if len(missed) == MOST_CASES:
@@ -120,6 +122,7 @@ class _Check:
             return [self._explanation().missed(*pair) for pair in missed.values()]
         floors = self._disordered(constraints)
         if causal is not None and floors:
+            # So far there are only the constraints that lead backward. A cycle may need the forward ones too.
             constraints = list(paced(causal.visible(floors), self._spend))
         return list(islice(self._cycles(constraints, floors), MOST_CASES))
 

@@ -1,4 +1,8 @@
-"""Ordering constraints between values, and the cycles that make them unsatisfiable."""
+"""Ordering constraints between values, and the cycles that make them unsatisfiable.
+
+Checks such as monotonic reads use this. If a process reads 1 and then 2, the value 1 must come before 2. If another
+reads 2 and then 1, the two constraints form a cycle, and their reasons explain the violation.
+"""
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field

@@ -397,9 +397,9 @@ def _model(
     return AnomalyModel(
         summary,
         analyse,
-        {**_INITIAL_OPTION, **options},
-        {name: definition, UNWRITTEN: _UNWRITTEN_DEFINITION},
-        FUNCTIONS,
+        options={**_INITIAL_OPTION, **options},
+        kinds={name: definition, UNWRITTEN: _UNWRITTEN_DEFINITION},
+        functions=FUNCTIONS,
     )
 
 

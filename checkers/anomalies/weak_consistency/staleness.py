@@ -28,7 +28,10 @@ _READS = ("read", "sync-read")
 
 
 def within(operations: Iterable[Operation], bound: int, unit: int = 1) -> list[Operation]:
-    """Return the operations with each read starting `bound` earlier. For `unit`, see `Clock`."""
+    """Return the operations with each read starting `bound` earlier.
+
+    unit: how many ticks of `call` and `ret` make one unit of the history's times, in which the bound is given.
+    """
     if not bound:
         return list(operations)
     return [
@@ -142,10 +145,10 @@ def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None)
 MODEL = AnomalyModel(
     "registers whose reads may be stale, up to a bound",
     analyse,
-    {
+    options={
         "initial": "the initial value of every key",
         "staleness": "the bound, in the history's time unit; without it, the oldest read's age is reported",
     },
-    {NAME: "The history is not linearizable even if every read begins earlier by the bound."},
-    FUNCTIONS,
+    kinds={NAME: "The history is not linearizable even if every read begins earlier by the bound."},
+    functions=FUNCTIONS,
 )

@@ -132,15 +132,15 @@ def _wrong(
 MODEL = AnomalyModel(
     "transfers between accounts, whose total must not change (Jepsen's bank)",
     analyse,
-    {
+    options={
         "total_amount": "the sum of all balances (default: that of the first read)",
         "allow_negative_balances": "accounts may be overdrawn",
     },
-    {
+    kinds={
         "wrong-total": "A read of all accounts shows a different sum.",
         "negative-value": "An account is overdrawn.",
         "nil-balance": "An account's balance is null.",
         "unexpected-key": "A read shows an account that the first read did not.",
     },
-    _FUNCTIONS,
+    functions=_FUNCTIONS,
 )

@@ -41,7 +41,7 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 MODEL = AnomalyModel(
     "messages that must come back as they were sent (Maelstrom's echo)",
     analyse,
-    {},
-    {"wrong-echo": "A response differs from its request."},
-    _FUNCTIONS,
+    options={},
+    kinds={"wrong-echo": "A response differs from its request."},
+    functions=_FUNCTIONS,
 )

@@ -117,10 +117,10 @@ def _count(call: Call) -> float:
 MODEL = AnomalyModel(
     "an eventually consistent counter (Maelstrom's g-counter and pn-counter)",
     analyse,
-    {},
-    {
+    options={},
+    kinds={
         "wrong-sum": "A final read matches no possible sum of the additions. Final reads have the field `final?`. If "
         "none has it, a read is final if it ends its process and begins after the last add."
     },
-    _FUNCTIONS,
+    functions=_FUNCTIONS,
 )

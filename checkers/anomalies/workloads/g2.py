@@ -59,7 +59,7 @@ def _key(call: Call) -> Hashable:
 MODEL = AnomalyModel(
     "pairs of inserts of which at most one may succeed (Jepsen's test of Adya's G2)",
     analyse,
-    {},
-    {"G2": "Both transactions of a pair found no row and inserted one."},
-    _FUNCTIONS,
+    options={},
+    kinds={"G2": "Both transactions of a pair found no row and inserted one."},
+    functions=_FUNCTIONS,
 )

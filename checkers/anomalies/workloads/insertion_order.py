@@ -165,21 +165,21 @@ MODELS = {
     "causal-reverse": AnomalyModel(
         "inserts that must become visible in order (Jepsen's causal-reverse, elle-cli's comments)",
         analyse,
-        {},
-        {
+        options={},
+        kinds={
             "missing-predecessor": "A read has a value, but lacks one that was acknowledged before that write began.",
             "unexpected": "A read has a value that was never written, or whose write failed.",
         },
-        _FUNCTIONS,
+        functions=_FUNCTIONS,
     ),
     "subkeys": AnomalyModel(
         "subkeys that are inserted in order and read in reverse (elle-cli's sequential)",
         analyse_subkeys,
-        {},
-        {
+        options={},
+        kinds={
             "gap": "A read has a subkey without an earlier one: `[key, [2, null]]`.",
             "unexpected": "A read has subkeys of a key that no write, even a failed one, used.",
         },
-        _FUNCTIONS,
+        functions=_FUNCTIONS,
     ),
 }

@@ -171,10 +171,10 @@ def _size(seen: _Seen) -> int:
 MODEL = AnomalyModel(
     "single writes, and reads of several keys that must agree on their order (Jepsen's long fork)",
     analyse,
-    {},
-    {
+    options={},
+    kinds={
         "long-fork": "Two reads each saw a write that the other missed.",
         "unexpected": "A read has a value that was never written, or whose write failed.",
     },
-    _FUNCTIONS,
+    functions=_FUNCTIONS,
 )

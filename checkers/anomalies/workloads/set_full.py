@@ -129,7 +129,7 @@ def _duplicated_or_unexpected(
                 f"{named(call)} read {listed(twice)} more than once{advice}",
                 (call.index,),
                 {"elements": plain_value(tuple(twice))},
-                repeats,
+                allowed=repeats,
             )
         unexpected = [element for element in found if element not in attempted and element not in reported]
         reported.update(dict.fromkeys(unexpected))
@@ -176,19 +176,19 @@ def _missing(
         + ("; nor did any read after it" if is_lost else ", though others did later"),
         (witness.index, read.index),
         {"element": plain_value(element)},
-        why_loss_is_allowed if is_lost else why_stale_is_allowed,
+        allowed=why_loss_is_allowed if is_lost else why_stale_is_allowed,
     )
 
 
 MODEL = AnomalyModel(
     "a set that must not lose elements (Jepsen's set-full, Maelstrom's broadcast)",
     analyse,
-    {"linearizable": "stale elements count too", "allow_duplicates": "a read may have an element twice"},
-    {
+    options={"linearizable": "stale elements count too", "allow_duplicates": "a read may have an element twice"},
+    kinds={
         "lost": "The last read lacks an element that was added or read before it began.",
         "stale": "An earlier read lacks such an element. Allowed unless `linearizable` is set.",
         "duplicated": "A read has an element twice. Allowed in a history of `broadcast` operations.",
         "unexpected": "A read has an element that was never added, or whose add failed.",
     },
-    _FUNCTIONS,
+    functions=_FUNCTIONS,
 )

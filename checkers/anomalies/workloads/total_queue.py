@@ -84,7 +84,7 @@ def _too_many(taken: Counter[Hashable], takers: dict[Hashable, Call], attempts: 
                 f"{literal(element)} came out {count(times, 'time')} more than it went in, last by {named(call)}",
                 (call.index,),
                 data,
-                _REPEATED,
+                allowed=_REPEATED,
             )
         else:
             yield Anomaly(
@@ -131,12 +131,12 @@ def _lost(
 MODEL = AnomalyModel(
     "a queue that is drained in the end and must not lose elements (Jepsen's total-queue)",
     analyse,
-    {},
-    {
+    options={},
+    kinds={
         "lost": "An acknowledged element was never dequeued, although a later dequeue or drain looked for it. An "
         "indeterminate dequeue may have taken one element, and an indeterminate drain all.",
         "unexpected": "A dequeued element was never enqueued.",
         "duplicated": "An element was dequeued more often than it was enqueued. Allowed, as in Jepsen.",
     },
-    _FUNCTIONS,
+    functions=_FUNCTIONS,
 )

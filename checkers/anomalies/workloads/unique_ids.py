@@ -40,7 +40,7 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 MODEL = AnomalyModel(
     "generated ids that must be unique (Jepsen's and Maelstrom's unique-ids)",
     analyse,
-    {},
-    {"duplicate-id": "Two operations got the same id."},
-    _FUNCTIONS,
+    options={},
+    kinds={"duplicate-id": "Two operations got the same id."},
+    functions=_FUNCTIONS,
 )

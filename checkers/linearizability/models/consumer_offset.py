@@ -116,13 +116,13 @@ KINDS = (
         "consumer-offset",
         "a consumer group's offset, fenced by generation: join, commit, fetch",
         make,
-        Reader(
+        read=Reader(
             "consumer-offset",
             {"join": query, "commit": _commit, "fetch": query},
             fields=("generation",),
             repeating=("commit",),
             negative_answers=NegativeAnswers({"fetch": None}),
         ),
-        "the offset",
+        initial="the offset",
     ),
 )

@@ -63,6 +63,7 @@ class Counter(EffectModel):
         return f"{operation.f} returned {literal(operation.result)} but should have returned {right}"
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return operation.f != "add" and not operation.crashed
 
 
@@ -95,11 +96,11 @@ KINDS = (
         "counter",
         "a counter with add(n), read, add-and-get(n) and get-and-add(n)",
         make,
-        Reader(
+        read=Reader(
             "counter",
             {"read": _read, "add": _added, "add-and-get": _added_with_result, "get-and-add": _added_with_result},
             negative_answers=NegativeAnswers({"read": 0}),
         ),
-        "its value",
+        initial="its value",
     ),
 )

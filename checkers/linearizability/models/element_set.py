@@ -62,10 +62,11 @@ class ElementSet(SequentialModel):
         )
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """Skip subclasses, because they may override `step`."""
+        """Decide linearizability without a search, or return None. Not for subclasses, which may override `step`."""
         return elements.decide(operations, self.initial, spend) if type(self) is ElementSet else None
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return not operation.crashed and (operation.f in ("contains", "read") or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:
@@ -100,11 +101,11 @@ KINDS = (
         "set",
         "a set with add, remove, contains, and read of all elements",
         make,
-        Reader(
+        read=Reader(
             "set",
             {"add": _changed, "remove": _changed, "contains": exchange, "read": _read},
             negative_answers=NegativeAnswers({"read": (), "contains": False}, {"remove": "contains"}),
         ),
-        "a list of its elements",
+        initial="a list of its elements",
     ),
 )

@@ -53,6 +53,10 @@ class KeyValue(EffectModel):
         return "" if held is None else held
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
+        """Return (a state, the outcome in that state, the outcome in any other), or (ADDED, suffix, suffix).
+
+        An outcome is the next state, SAME for no change, or REFUSED if the operation is illegal there.
+        """
         if f == "get":
             return ALWAYS_SAME if crashed else ("" if result is None else result, SAME, REFUSED)
         if f == "put":
@@ -70,12 +74,13 @@ class KeyValue(EffectModel):
         return unknown_function(operation, self.name).reason
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """Skip subclasses, because they may override `step`."""
+        """Decide linearizability without a search, or return None. Not for subclasses, which may override `step`."""
         if type(self) is not KeyValue:
             return None
         return appends.decide(operations, self.init_part(self.partition(operations[0])), spend)
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return operation.f == "get" and not operation.crashed
 
     def partition(self, operation: Operation) -> Hashable:
@@ -149,8 +154,8 @@ KINDS = (
         "kv",
         "a map of strings with get, put, append and delete (as in Porcupine)",
         make,
-        _READ,
-        "a map of keys to values",
-        make,
+        read=_READ,
+        initial="a map of keys to values",
+        make_whole=make,
     ),
 )

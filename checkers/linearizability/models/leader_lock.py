@@ -58,13 +58,14 @@ class LeaderLock(SequentialModel):
         """Apply a check or a release. If the newest token is unknown, a token that is used successfully must be it."""
         newest, accepted, rejected = state
         token = operation.argument
-        may_hold = token > newest and token not in rejected if accepted is None else accepted and token == newest
+        is_newest_unknown = accepted is None
+        may_hold = (token > newest and token not in rejected) if is_newest_unknown else (accepted and token == newest)
         if operation.f == "check":
             if operation.crashed or (not may_hold and operation.result is False):
                 return state
             if may_hold and operation.result is True:
                 return token, True, ()
-            if may_hold and accepted is None:
+            if may_hold and is_newest_unknown:  # it was rejected, so the unknown token is another one
                 return newest, None, tuple(sorted((*rejected, token)))
             verb = "accepted" if operation.result else "rejected"
             return Inconsistent(f"token {token} was {verb} though {self._newest(state)}")
@@ -117,7 +118,7 @@ KINDS = (
         "leader-lock",
         "a leader's lock with fencing tokens: acquire -> token, check(token) -> true or false, release(token)",
         make,
-        Reader("leader-lock", {"acquire": _acquire, "check": _check, "release": _release}),
-        "a lower bound for tokens",
+        read=Reader("leader-lock", {"acquire": _acquire, "check": _check, "release": _release}),
+        initial="a lower bound for tokens",
     ),
 )

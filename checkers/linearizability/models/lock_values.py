@@ -1,7 +1,8 @@
-"""What the value of a lock's operation means.
+"""Warns if the values in the history of a lock are ambiguous, so that a broken lock does not pass by mistake.
 
-Some clients record the owner there, and others the lock's name (Knossos, issue 14). A history that passes under only
-one of these meanings gets a gap, which names the option that decides.
+In `acquire("a")`, some clients mean the owner, and others the lock's name (Knossos, issue 14). If two processes both
+acquire "a", that is a legal reentry under the first meaning, and a violation under the second. Such a history gets a
+*gap*: a message that turns VALID into UNKNOWN, and names the option that decides. A note only informs the user.
 """
 
 from collections import Counter, defaultdict

@@ -38,7 +38,10 @@ class Mutex(EffectModel):
         return False
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
-        """A crashed operation that finds the lock in the wrong state changes nothing."""
+        """Return (the state that it needs, the state after it, the outcome in the wrong state).
+
+        There it is illegal (REFUSED), unless it has crashed and so may have changed nothing (SAME).
+        """
         if f not in ("acquire", "release"):
             return NEVER_POSSIBLE
         is_taken = f == "acquire"
@@ -101,12 +104,14 @@ KINDS = (
         "mutex",
         "a lock without an owner: acquire, release (as in Knossos)",
         make_mutex,
-        Reader("mutex", {"acquire": _anonymous, "release": _anonymous}, add_gaps=add_gaps_of_values),
+        read=Reader("mutex", {"acquire": _anonymous, "release": _anonymous}, add_gaps=add_gaps_of_values),
     ),
     ModelKind(
         "reentrant-lock",
         "a lock that its holder may acquire again and must release as often",
         make_reentrant_lock,
-        Reader("reentrant-lock", {"acquire": _owned, "release": _owned}, fields=(OWNER,), add_gaps=add_gaps_of_owners),
+        read=Reader(
+            "reentrant-lock", {"acquire": _owned, "release": _owned}, fields=(OWNER,), add_gaps=add_gaps_of_owners
+        ),
     ),
 )

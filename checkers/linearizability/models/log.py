@@ -51,10 +51,11 @@ class Log(SequentialModel):
         return unknown_function(operation, self.name)
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """Skip subclasses, because they may override `step`."""
+        """Decide linearizability without a search, or return None. Not for subclasses, which may override `step`."""
         return offsets.decide(operations, self.initial, spend) if type(self) is Log else None
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return not operation.crashed and (operation.f == "read" or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:
@@ -95,12 +96,12 @@ KINDS = (
         "log",
         "a log without gaps: append(value) -> offset, read(offset) -> value or nil",
         make,
-        Reader(
+        read=Reader(
             "log",
             {"append": _append, "read": _read},
             fields=("offset",),
             negative_answers=NegativeAnswers({"read": None}),
         ),
-        "a list of its values",
+        initial="a list of its values",
     ),
 )

@@ -47,6 +47,7 @@ class MultiRegister(SequentialModel):
         return tuple(sorted(content.items(), key=rank))
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return not operation.crashed and any(kind in _READS for kind, _, _ in operation.argument)
 
     def readonly(self, operation: Operation) -> bool:
@@ -82,8 +83,8 @@ KINDS = (
         "multi-register",
         "several registers read and written in atomic transactions (as in Knossos)",
         make,
-        _READ,
-        "a map of registers to values",
-        make,
+        read=_READ,
+        initial="a map of registers to values",
+        make_whole=make,
     ),
 )

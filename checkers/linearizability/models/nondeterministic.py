@@ -88,6 +88,7 @@ class AtLeastOnceLog:
         return after if isinstance(after, Inconsistent) else [after]
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return operation.f == "read" and not operation.crashed
 
 
@@ -100,7 +101,7 @@ KINDS = (
         "at-least-once-log",
         "a log whose producers retry without idempotence, so an append may occur twice",
         make,
-        LOG_KINDS[0].read,
-        "a list of its values",
+        read=LOG_KINDS[0].read,
+        initial="a list of its values",
     ),
 )

@@ -33,6 +33,7 @@ class _OrderedContainer(SequentialModel):
         return self.initial
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return operation.f in ("dequeue", "pop") and not operation.crashed
 
     def readonly(self, operation: Operation) -> bool:
@@ -65,7 +66,7 @@ class FifoQueue(_OrderedContainer):
         return unknown_function(operation, self.name)
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """Skip subclasses, because they may override `step`."""
+        """Decide linearizability without a search, or return None. Not for subclasses, which may override `step`."""
         return queue_order.decide(operations, self.initial, spend) if type(self) is FifoQueue else None
 
 
@@ -119,21 +120,21 @@ KINDS = (
         "fifo-queue",
         "a queue with enqueue and dequeue, the oldest first; a dequeue of nil found it empty",
         make_fifo_queue,
-        Reader("fifo-queue", _QUEUE, negative_answers=_EMPTY),
-        "a list, the oldest first",
+        read=Reader("fifo-queue", _QUEUE, negative_answers=_EMPTY),
+        initial="a list, the oldest first",
     ),
     ModelKind(
         "priority-queue",
         "a queue whose dequeue gives the smallest element",
         make_priority_queue,
-        Reader("priority-queue", _QUEUE, negative_answers=_EMPTY),
-        "a list of its elements",
+        read=Reader("priority-queue", _QUEUE, negative_answers=_EMPTY),
+        initial="a list of its elements",
     ),
     ModelKind(
         "stack",
         "a stack with push and pop, the newest first; a pop of nil found it empty",
         make_stack,
-        Reader("stack", {"push": command, "pop": query}, negative_answers=_EMPTY),
-        "a list, the newest first",
+        read=Reader("stack", {"push": command, "pop": query}, negative_answers=_EMPTY),
+        initial="a list, the newest first",
     ),
 )

@@ -51,6 +51,11 @@ class Register(EffectModel):
         return self.initial  # type: ignore[no-any-return]
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
+        """Return (a value, the outcome if the register holds it, the outcome if it holds any other).
+
+        An outcome is the next value, SAME for no change, or REFUSED if the operation is illegal there. A crashed
+        operation never returned, so no state contradicts it.
+        """
         if f == "write":
             return None, argument, argument
         if f == "read":
@@ -72,12 +77,13 @@ class Register(EffectModel):
         return f"cas from {literal(operation.argument[0])} but the register holds {literal(state)}"
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """Skip subclasses, because they may override `step`."""
+        """Decide linearizability without a search, or return None. Not for subclasses, which may override `step`."""
         if type(self) is not Register:
             return None
         return zones.decide(operations, self.initial, spend)
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return operation.f != "write" and not operation.crashed
 
 
@@ -116,7 +122,7 @@ def _refused_cas(call: Call) -> Operation:
     return operation_of(call, pair_of(call, "[expected, new]"), False)
 
 
-#: The negative answers of a register.
+#: An error such as "not found" is an answer: the read, write or cas that got it counts as a read of nil.
 ANSWERS = NegativeAnswers({"read": None, "sync-read": None}, {"write": "read", "cas": "read"}, is_register=True)
 
 KINDS = (
@@ -124,25 +130,25 @@ KINDS = (
         "register",
         "a register with read and write",
         make_register,
-        Reader("register", {"read": query, "write": command}, negative_answers=ANSWERS),
-        "its value",
+        read=Reader("register", {"read": query, "write": command}, negative_answers=ANSWERS),
+        initial="its value",
     ),
     ModelKind(
         "cas-register",
         "a register with compare-and-set; a failure without an error proves nothing (as in Knossos)",
         make_cas_register,
-        Reader("cas-register", {"read": query, "write": command, "cas": _cas}, negative_answers=ANSWERS),
-        "its value",
+        read=Reader("cas-register", {"read": query, "write": command, "cas": _cas}, negative_answers=ANSWERS),
+        initial="its value",
     ),
     ModelKind(
         "etcd",
         "a register with compare-and-set; one that failed without an error saw another value (as in Porcupine)",
         make_etcd,
-        Reader(
+        read=Reader(
             "etcd",
             {"read": query, "write": command, "cas": _etcd_cas},
             negative_answers=replace(ANSWERS, is_register=False),
         ),
-        "its value",
+        initial="its value",
     ),
 )

@@ -64,6 +64,7 @@ class S2Stream(SequentialModel):
         return state if seen_hash == stream_hash else Inconsistent("read other records than the stream holds")
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return not operation.crashed
 
     def readonly(self, operation: Operation) -> bool:
@@ -159,6 +160,6 @@ KINDS = (
         NAME,
         "a stream of S2: append(batch) -> tail, check-tail() -> tail, read() -> tail and hash",
         make,
-        Reader(NAME, {"append": _append, "read": _read, "check-tail": _check_tail}),
+        read=Reader(NAME, {"append": _append, "read": _read, "check-tail": _check_tail}),
     ),
 )

@@ -62,7 +62,7 @@ KINDS = (
         "semaphore",
         "a semaphore with acquire(n) and release(n); n is 1 by default",
         make,
-        Reader("semaphore", {"acquire": _permits, "release": _permits}, repeating=("acquire", "release")),
-        "the number of permits",
+        read=Reader("semaphore", {"acquire": _permits, "release": _permits}, repeating=("acquire", "release")),
+        initial="the number of permits",
     ),
 )

@@ -46,6 +46,7 @@ class AnyOrder:
         return Inconsistent(f"dequeue gave {literal(operation.result)} but it is not there")
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return operation.f == "dequeue" and not operation.crashed
 
 
@@ -106,11 +107,11 @@ KINDS = (
         "unordered-queue",
         "a queue whose elements come out in any order; a dequeue of nil found it empty (as in Knossos)",
         make,
-        Reader(
+        read=Reader(
             "unordered-queue",
             {"enqueue": command, "dequeue": query},
             negative_answers=NegativeAnswers({"dequeue": None}),
         ),
-        "a list of its elements",
+        initial="a list of its elements",
     ),
 )

@@ -6,6 +6,10 @@
 An absent key has version 0, and each successful put adds one. `version` is a field of a put's invocation and of a get's
 completion. A put that failed with `ErrVersion` proves that the key had another version. A put that ended with
 `ErrMaybe` is indeterminate. A get that found nothing, and a put that failed with `ErrNoKey`, saw version 0.
+
+Each key is checked as a `VersionedRegister`, so this module only translates the calls: a get becomes read() ->
+(version, value), and a put becomes cas((expected version, value)), with the result False if it was refused. A call
+that proves nothing becomes None.
 """
 
 from typing import Any
@@ -54,7 +58,7 @@ KINDS = (
         _NAME,
         "a map with get and a put that must name the key's version (as in MIT 6.5840)",
         make,
-        Reader(
+        read=Reader(
             _NAME,
             {"get": _get, "put": _put},
             fields=("version", "expected_version"),

@@ -97,10 +97,11 @@ class VersionedRegister(SequentialModel):
         )
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """Skip subclasses, because they may override `step`."""
+        """Decide linearizability without a search, or return None. Not for subclasses, which may override `step`."""
         return versions.decide(operations, self.version, self.value, spend) if type(self) is VersionedRegister else None
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return not operation.crashed and (operation.f == "cas" or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:
@@ -156,12 +157,12 @@ KINDS = (
         "versioned-register",
         "a register that counts its versions, with compare-and-set on the version (ZooKeeper's Stat.version)",
         make,
-        Reader(
+        read=Reader(
             "versioned-register",
             {"read": _read, "sync-read": _read, "write": _write, "cas": _cas},
             fields=("version", "expected_version"),
             negative_answers=ANSWERS,
         ),
-        "the value of version 0",
+        initial="the value of version 0",
     ),
 )

@@ -136,7 +136,7 @@ KINDS = (
         "znode",
         "a ZooKeeper znode: create, versioned set and delete, get, and close of its session",
         make,
-        Reader(
+        read=Reader(
             "znode",
             {"create": _create, "set": _set, "delete": _delete, "get": _get, "close": _close},
             fields=("version", "expected_version", "session", "ephemeral"),

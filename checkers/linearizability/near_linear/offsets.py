@@ -94,11 +94,14 @@ def _check_real_time(
 ) -> PartOutcome | None:
     """Check whether real time allows the offsets from `first` to `length` to be written in order."""
     holes = [offset for offset in range(first, length) if offset not in appends]
+    # `unfilled` is a hole that no append fits, and `left` has the unused appends. A failure proves the history invalid
+    # only if the assignment is `exact`: no other one could do better.
     filled = fill(holes, {read.argument: read.result for read in found}, candidates)
     if filled.unfilled is not None:
         return _unwritten(filled.unfilled, appends, found) if filled.exact else None
     if any(append.ret is not None for append in filled.left):
         return None
+    # `below(n, op)`: the log was shorter than n when op was called. `reached(n, op)`: it was not when op returned.
     ladder = Ladder(first, length, spend)
     for offset, append in paced(chain(appends.items(), filled.writers.items()), spend):
         ladder.below(offset + 1, append)

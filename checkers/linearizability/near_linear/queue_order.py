@@ -135,10 +135,14 @@ def _overtaken(elements: list[tuple[_Element, int]], spend: Spend) -> tuple[_Ele
     """Return (older, newer) if `newer` was enqueued after `older`, but certainly dequeued before it.
 
     A pair whose older element was dequeued is preferred.
+
+    Each element comes with a number that orders the initial elements, whose times are equal; it is 0 for the others.
+    The sweep goes through the enqueues by their calls. Of the elements that were enqueued before, `last` leaves
+    latest.
     """
     by_ret = sorted(elements, key=lambda item: (item[0].ret, item[1]))
     by_call = sorted(elements, key=lambda item: (item[0].call, item[1]))
-    for takers in (True, False):
+    for only_dequeued in (True, False):
         last: _Element | None = None
         place = 0
         for newer, order in paced(by_call, spend):
@@ -146,7 +150,7 @@ def _overtaken(elements: list[tuple[_Element, int]], spend: Spend) -> tuple[_Ele
                 continue
             while place < len(by_ret) and (by_ret[place][0].ret, by_ret[place][1]) < (newer.call, order):
                 older = by_ret[place][0]
-                if (not takers or older.dequeued is not None) and (last is None or older.taken > last.taken):
+                if (not only_dequeued or older.dequeued is not None) and (last is None or older.taken > last.taken):
                     last = older
                 place += 1
             if last is not None and newer.dequeued.ret < last.taken:
@@ -177,6 +181,7 @@ def _overtaking(older: _Element, newer: _Element) -> PartOutcome:
 
 def _never_empty(elements: list[_Element], empty: list[Operation]) -> Operation | None:
     """Return the first dequeue that found the queue empty although it certainly was not, throughout the interval."""
+    # Merge the intervals in which some element was certainly in the queue.
     starts: list[float] = []
     ends: list[float] = []
     for start, end in sorted((element.ret, element.taken) for element in elements if element.ret < element.taken):

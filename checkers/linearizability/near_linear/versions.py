@@ -139,6 +139,11 @@ def _version(item: tuple[int, Operation | None]) -> int:
 
 
 def _in_real_time(known: _Versions, top: int, filled: HoleAssignment, spend: Spend) -> PartOutcome | None:
+    """Check the order of the versions against real time. Return None to leave the history to the general search.
+
+    A failure counts only if the holes could not be filled in a better way (`filled.exact`). For a failed cas, no
+    crashed write may be `left` either, because that could have changed the version.
+    """
     ladder = Ladder(known.first, top, spend)
     for version, writer in paced(known.writers.items(), spend):
         ladder.below(version, writer)

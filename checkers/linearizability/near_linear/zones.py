@@ -1,7 +1,9 @@
 """Checks registers with compare-and-set in which every value is written at most once.
 
 The operations on one value are adjacent in a linearization. A successful compare-and-set also makes its expected value
-adjacent to its new value. See `blocks`.
+adjacent to its new value. Such a chain of values with their operations is a *block*. The history is linearizable unless
+real time contradicts the order inside a block, or puts two blocks each before the other. That needs no search. If
+`decide` returns None, the general search takes over.
 
     write(1) over [0, 2], cas((1, 2)) over [1, 5], read() -> 1 over [3, 4]       valid: the cas follows the read
     write(1) over [0, 2], cas((1, 2)) over [1, 5], read() -> 1 over [6, 7]       invalid
@@ -147,7 +149,12 @@ def _cas_cycle(values: dict[Any, Value], blocks: list[Block]) -> PartOutcome | N
 
 
 def _with_refusals(blocks: list[Block], refused: list[Operation], spend: Spend) -> PartOutcome | None:
-    """Return a valid outcome if the failed compare-and-sets fit into the order of the blocks; otherwise None."""
+    """Return a valid outcome if the failed compare-and-sets fit into the order of the blocks; otherwise None.
+
+    The values are numbered in that order as levels. A `Ladder` bounds the time at which each level began: after the
+    call of an operation that is `below` it, and before the return of one that has `reached` it. Each failed
+    compare-and-set needs a moment in its interval with another level than the one that it expected.
+    """
     links = [link for block in in_order(blocks, spend) for link in block.values]
     levels = {link.value: level for level, link in enumerate(links)}
     ladder = Ladder(0, len(links) - 1, spend)

@@ -73,7 +73,9 @@ class DepthFirst(SteppedSearch):
         while (returning := window.returning) is not None and configuration.done & returning.bit:
             state, done, crashed, path = configuration
             window.advance()
+            # Free the operation's bit. IDLE only marks that the last move was a crashed overwrite.
             without_returned = new_configuration((state, done ^ returning.bit, crashed & ~IDLE, path))
+            # Reads that were called since the last return change nothing, so linearize the legal ones at once.
             new_reads = window.pure[window.fresh :]
             configuration = self._expansion.enter(without_returned, new_reads)
             self._spent += 1

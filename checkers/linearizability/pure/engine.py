@@ -1,4 +1,10 @@
-"""The engine in plain Python: always there, and what the compiled one is compared with."""
+"""The linearizability searches in plain Python: the fallback for the C extension, and the reference for its tests.
+
+`prepare` splits a history into parts, usually one for each key. A small part first gets a probe, a short depth-first
+search. On the parts that stay undecided, three searches take turns: `DepthFirst` is complete, `PossibleStates` can
+only prove a part invalid, and `LookaheadSearch` can only prove it valid. Work is counted in explored configurations,
+and the time limit is checked after each `slice_work` of them.
+"""
 
 from fencepost.checkers.linearizability.pure.depth_first import DepthFirst
 from fencepost.checkers.linearizability.pure.lookahead_search import LookaheadSearch
@@ -15,4 +21,10 @@ def _probe(part: Part, work: int) -> Progress:
     return progress
 
 
-ENGINE = SearchEngine("pure", prepare, _probe, 200, strategies(DepthFirst, PossibleStates, LookaheadSearch))
+ENGINE = SearchEngine(
+    name="pure",
+    parts=prepare,
+    probe=_probe,
+    slice_work=200,
+    strategies=strategies(DepthFirst, PossibleStates, LookaheadSearch),
+)

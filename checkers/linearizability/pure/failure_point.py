@@ -25,6 +25,7 @@ def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuratio
     """Return the failure point at the window's return, which no configuration of the frontier allows."""
     assert window.returning is not None
     ordered = sorted(frontier, key=lambda one: (one.crashed.bit_count(), one.state, one.done, one.crashed))
+    # The pending reads (`pure`) and writes (`active`). An operation is its index in the part.
     pending = sorted([*window.pure, *window.active], key=lambda one: one.operation)
     frontier_entries = []
     first: list[int] = []
@@ -36,16 +37,11 @@ def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuratio
         )
         frontier_entries.append(
             FrontierEntry(
-                part.transitions.values[configuration.state],
-                [one.operation for one in pending if configuration.done & one.bit],
-                [
-                    member
-                    for shift, members, _ in part.crashed
-                    for place, member in enumerate(members)
-                    if configuration.crashed >> shift + place & 1
-                ],
-                shared,
-                order[shared:],
+                state=part.transitions.values[configuration.state],
+                taken=[one.operation for one in pending if configuration.done & one.bit],
+                crashed_used=_crashed_used(part, configuration),
+                shared=shared,
+                rest=order[shared:],
             )
         )
         first = first or order
@@ -58,7 +54,18 @@ def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuratio
     )
 
 
+def _crashed_used(part: Part, configuration: Configuration) -> list[int]:
+    """Return the crashed operations that it has linearized. Each group of equal ones has adjacent bits in its mask."""
+    return [
+        member
+        for first_bit, members, _ in part.crashed
+        for bit, member in enumerate(members, first_bit)
+        if (configuration.crashed >> bit) & 1
+    ]
+
+
 def _order(path: Any) -> list[int]:
+    """Unroll a linked list of (operation, earlier path) into the operations, oldest first."""
     order = []
     while path is not None:
         step, path = path

@@ -4,6 +4,10 @@ It backtracks as soon as `Lookahead` shows that a configuration must fail. If it
 was probably made long ago, so it does not try all recent alternatives. Instead it restarts from a checkpoint and
 randomizes some moves. The first few restarts use the latest checkpoint; later ones go further back. The search is
 incomplete, so it can only accept a history or give up.
+
+The search looks for a linearization, and walks from one operation's return to the next; `place` is the number of the
+current return. A configuration is the object's state with the pending operations that are linearized, and a move
+linearizes one more. `Lookahead` rejects a move that, for example, overwrites a value that a later read still needs.
 """
 
 from collections.abc import Iterator
@@ -20,7 +24,7 @@ _SPAN = 32
 _PATIENCE = 64
 #: The most restarts without progress, and the number of restarts after which their distance doubles.
 _TRIES = 64
-_EQUALLY = 4
+_TRIES_PER_DOUBLING = 4
 #: After a restart, one expansion in `_ODDS` first tries one of the `_BEHIND` moves that follow the best move.
 _ODDS = 4
 _BEHIND = 3
@@ -29,17 +33,23 @@ _MODEL_CALLS_PER_WORK = 16
 
 
 class LookaheadSearch(DepthFirst):
+    """`DepthFirst` runs the loop, and calls `_remember` at each visit, `_moves` to expand and `_next` to go on.
+
+    `_steps` is a generator that pauses when the work `_spent` reaches the work `_allowed`.
+    """
+
     def __init__(self, part: Part) -> None:
         super().__init__(part)
         self._lookahead = Lookahead(part, self._window)
         self._checkpoints: list[tuple[int, Configuration] | None] = [None] * (part.returns // _SPAN + 1)
-        self._reached = -1
+        self._furthest_return = -1
         self._tries = 0
-        self._limit = 0
-        self._has_left = False
+        self._restart_at = 0
+        self._has_left = False  # whether it has abandoned untried moves; otherwise a restart cannot help
         self._random_state = 0
 
     def _steps(self) -> Steps:
+        # First tabulate the model's transitions. That returns False if lookahead does not suit this model.
         learning = self._lookahead.learn()
         while True:
             try:
@@ -59,25 +69,27 @@ class LookaheadSearch(DepthFirst):
 
     def _restart(self) -> Configuration:
         """Restart from a checkpoint."""
-        number = max(0, self._reached // _SPAN - (1 << self._tries // _EQUALLY) + 1)
+        spans_back = (1 << (self._tries // _TRIES_PER_DOUBLING)) - 1
+        number = max(0, self._furthest_return // _SPAN - spans_back)
         kept = self._checkpoints[number]
         while kept is None:
             number -= 1
             kept = self._checkpoints[number]
         self._tries += 1
         place, configuration = kept
-        self._limit = self.explored + _PATIENCE + 2 * (self._reached - place)
+        self._restart_at = self.explored + _PATIENCE + 2 * (self._furthest_return - place)
         self._tried = {}
         self._window.go_to(place)
         return configuration
 
     def _remember(self, configuration: Configuration, entered: bool) -> bool:
         place = self._window.place
-        if place > self._reached:
-            self._reached = place
-            self._limit = self.explored + _PATIENCE
+        if place > self._furthest_return:
+            self._furthest_return = place
+            self._restart_at = self.explored + _PATIENCE
             self._tries = 0
         is_new = super()._remember(configuration, entered)
+        # `entered`: it has just arrived at this return. Each span keeps its earliest return as the checkpoint.
         if is_new and entered:
             kept = self._checkpoints[place // _SPAN]
             if kept is None or place <= kept[0]:
@@ -85,7 +97,7 @@ class LookaheadSearch(DepthFirst):
         return is_new
 
     def _next(self, stack: list[tuple[int, Iterator[Configuration]]]) -> Configuration | None:
-        if stack and self.explored > self._limit:
+        if stack and self.explored > self._restart_at:
             self._has_left = True
             return None
         return super()._next(stack)

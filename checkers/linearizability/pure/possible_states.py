@@ -29,7 +29,9 @@ class PossibleStates(SteppedSearch):
     def __init__(self, part: Part) -> None:
         super().__init__()
         self._part = part
+        # It moves from return to return, and has the pending reads (`pure`) and writes (`active`).
         self._window = Window(part)
+        # State -> a bit mask of pending operations. `_known` has those that were pending at the last return too.
         self._done: dict[int, int] = {part.initial: 0}
         self._open: dict[int, int] = {part.initial: 0}
         self._known = 0
@@ -67,6 +69,8 @@ class PossibleStates(SteppedSearch):
     def _close(self) -> Steps:
         """Apply all moves until a fixed point is reached."""
         window, memo, ask = self._window, self._part.transitions.memo, self._part.transitions.ask
+        # A move is (the operation's bit, its class of equal operations). A crashed operation has no bit, so it can be
+        # used any number of times once it is called. `memo` caches the next states that `ask` gets from the model.
         moves = [(one.bit, one.class_id) for one in (*window.pure, *window.active)]
         moves += [
             (0, crashed.class_id) for crashed, called in zip(self._part.crashed, window.called, strict=True) if called
@@ -85,7 +89,7 @@ class PossibleStates(SteppedSearch):
                 if after == REFUSED:
                     continue
                 was = self._done.get(after), self._open.get(after)
-                now = (was[0] or 0) | done | bit, (was[1] or 0) | left & ~bit
+                now = (was[0] or 0) | done | bit, (was[1] or 0) | (left & ~bit)
                 if now != was:
                     self._done[after], self._open[after] = now
                     changed.append(after)

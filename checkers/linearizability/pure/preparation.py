@@ -1,9 +1,13 @@
-"""Prepares operations for the searches: parts, classes, slots, and events sorted by time.
+"""Prepares a history for the linearizability searches, which work on small integers and bit masks.
 
-An operation that returns occupies a slot from its call to its return. Slots are reused, so a configuration's mask is
-only as wide as the concurrency. Crashed operations of one class get adjacent bits in the order of their calls. They are
-used in that order (SYM), so the used ones fill the bits from the lowest up. Crashed pure operations prove nothing and
-are dropped.
+The history is split into *parts* that are checked separately, usually one for each key. A part's calls and returns
+become one list of *events*, sorted by time. Operations of one *class* have the same effect in every state.
+
+A search keeps a mask of the pending operations that it has linearized. An operation that returns occupies a bit (a
+*slot*) from its call to its return. Slots are reused, so the mask is only as wide as the concurrency.
+
+*Crashed* operations never return, and have a second mask. Those of one class get adjacent bits in the order of their
+calls. They are interchangeable, so the search uses them in that order. Crashed reads prove nothing and are dropped.
 """
 
 from collections.abc import Hashable, Iterable
@@ -135,7 +139,7 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
         part.pendings[event] = tuple.__new__(Pending, (deadlines[event], bit, class_id, event))  # twice as fast
     part.events, part.width = ordered, width + sum(map(len, crashed.values()))
     part.returns = len(deadlines)
-    shift = 1  # see IDLE in expansion.py
+    shift = 1  # the search uses bit 0 as a flag (`expansion.IDLE`)
     for number, (class_id, indexes) in enumerate(crashed.items()):
         part.crashed.append(CrashedClass(shift, indexes, class_id))
         part.crashed_class.update(dict.fromkeys(indexes, number))
@@ -146,6 +150,7 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
 def _events(part: Part, classes: list[int], spend: Spend) -> list[int]:
     """Return the calls and returns sorted by time. Ties: calls first, then the order of the operations."""
     count = len(part.operations)
+    # Each key packs (time, 0 for a call or 1 for a return, index) into one integer, which sorts faster than a tuple.
     keys = []
     for index, (call, ret, *_) in enumerate(paced(part.operations, spend)):
         if ret is not None:

@@ -2,6 +2,10 @@
 
 Operations are in one class if they are equal in f, argument, result and whether they crashed. The model is called once
 for each class and state. Each transition is checked against the class's hints, so a wrong hint raises an error.
+
+This lets the linearizability search work on integers. The model is the object's sequential specification. Its two
+hints let the search skip orders: `readonly` says that an operation never changes the state, and `overwrites` that it
+leads from every state to the same one (a blind overwrite, such as a register's write).
 """
 
 from collections.abc import Hashable

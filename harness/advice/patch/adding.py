@@ -53,8 +53,10 @@ def _indented(lines: list[str], indent: str = "  ") -> list[str]:
 
 
 def _beside(document: Document, slot: Slot, settings: Mapping[str, str]) -> Splice:
-    """After the last setting, or as near to that as a diff may show."""
-    places, indent, quote = list[int](), "", '"?' if slot.syntax is Syntax.HCL_MAP else ""
+    """Insert after the last existing setting, or earlier if the diff would show a possible secret there."""
+    places: list[int] = []  # the lines, counted from 0, before which the settings could go
+    indent = ""
+    quote = '"?' if slot.syntax is Syntax.HCL_MAP else ""
     for item in slot.neighbours:
         position = position_of(item.origin)
         if item.name in settings:
@@ -106,6 +108,7 @@ def _in_terraform(document: Document, number: int, slot: Slot, settings: Mapping
 
 
 def _in_yaml(document: Document, number: int, slot: Slot, settings: Mapping[str, str]) -> Splice:
+    """Start at the mapping that has `slot.key`, follow the keys of `slot.path` that exist, and create the others."""
     node, path, syntax = _mapping_with(document, number, slot.key), slot.path, slot.syntax
     while path and isinstance(node, yaml.MappingNode) and path[0] in _entries(node):
         node, path = _entries(node)[path[0]], path[1:]

@@ -1,4 +1,9 @@
-"""Print splices as a unified diff. Unlike `difflib`, it leaves out the context that may hold a secret."""
+"""Print splices as a unified diff. Unlike `difflib`, it leaves out the context that may hold a secret.
+
+This is the output of `advise --patch`. A `Document` is one of the user's files, and `may_show` says whether one of
+its lines is known to hold no secret. A `Splice` replaces the columns from `start` to `end` of one line with `text`.
+If `end` is 0, it inserts whole lines before that line instead. Lines count from 0.
+"""
 
 import os
 from collections.abc import Collection, Iterator, Mapping
@@ -37,17 +42,21 @@ def _quoted(name: str) -> str:
 
 
 def _hunks(document: Document, splices: Collection[Splice]) -> Iterator[str]:
-    shown, growth = set[int](), 0
+    shown: set[int] = set()
+    growth = 0  # the number of lines that earlier hunks have added
     for splice in splices:
+        # `git apply` needs one line of context after a change. Further context ends at the first unsafe line.
         last_needed = splice.line + 1 if splice.end else splice.line
         shown.update((splice.line, last_needed))
         shown.update(takewhile(document.may_show, range(splice.line - 1, splice.line - 1 - _CONTEXT, -1)))
         shown.update(takewhile(document.may_show, range(last_needed + 1, last_needed + _CONTEXT)))
     numbers = sorted(number for number in shown if 0 <= number <= len(document.lines))
+    # Consecutive line numbers form one hunk.
     for _, run in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]):
         own = [number for _, number in run]
         body = [line for number in own for line in _lines(document, number, splices)]
-        old, new = (len([line for line in body if line[0] != sign]) for sign in "+-")
+        old = len([line for line in body if not line.startswith("+")])
+        new = len([line for line in body if not line.startswith("-")])
         yield f"@@ -{own[0] + 1},{old} +{own[0] + 1 + growth},{new} @@\n"
         yield from body
         growth += new - old

@@ -1,4 +1,8 @@
-"""A user's file as its lines, and a change of one line."""
+"""A user's file as its lines, and a change of one line.
+
+`advise --patch` prints a diff of the user's configuration, which may end up in a CI log. So a change is refused with
+`NotSafe` if its diff would have to show a line that is not known to be free of secrets.
+"""
 
 import re
 from functools import cached_property
@@ -34,6 +38,7 @@ class Document:
             content = path.read_bytes() if path.is_file() else b""
         except OSError:
             content = b""
+        # NUL means binary or UTF-16. The others (CR, NEL, LS, PS) end a line for YAML, but not for git.
         if not content or re.search(rb"\0|\r(?!\n)|\xc2\x85|\xe2\x80[\xa8\xa9]", content):
             raise NotSafe("git cannot patch this file")
         self.text = content.decode("utf-8", "surrogateescape")
@@ -69,8 +74,10 @@ class Document:
         end = "\r\n" if self.lines[0].endswith("\r\n") else "\n"
         for place in places:
             if place == len(self.lines):
+                # At the end of the file, the last line is the only context.
                 is_possible = self.text.endswith("\n") and self.may_show(place - 1)
             else:
+                # A byte order mark must stay first in the file.
                 is_possible = not self.line(place).startswith("\ufeff")
             if is_possible and self.may_show(place):
                 return Splice(place, 0, 0, "".join(line + end for line in lines))

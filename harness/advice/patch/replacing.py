@@ -1,4 +1,8 @@
-"""Find a value that a file states, under whichever spelling of its key."""
+"""Finds the characters of a setting's value in one of the user's files, so that `advise --patch` can replace them.
+
+The file may be properties, YAML or Terraform, so the line is matched as text. In `KAFKA_MIN_INSYNC_REPLICAS: "1"`,
+only the 1 is replaced. A value that comes from a variable or an expression is refused.
+"""
 
 import re
 from typing import NamedTuple
@@ -8,10 +12,12 @@ from fencepost.harness.cluster_files.description import kafka_value
 from fencepost.model.configuration.properties_file import Property
 
 _WORD = re.compile(r"[\w.-]+")
+#: One word or number, perhaps quoted, with no operator after it. Bitnami's chart writes large numbers as _10000.
 _LITERAL = r"""["']?_?(?P<value>-?\w+)(?=["']|\s*[,}\]]|\s|$)(?!\s*[*+/?])"""
 _ASSIGNED = re.compile(rf"""["'\]]*(?:\s*[=:]\s*|\s+){_LITERAL}""")
 #: The `value` of a variable in Kubernetes, in the line of its name or in the next.
 _OF_ENTRY = re.compile(rf"""["']?,?\s*["']?value["']?:\s*{_LITERAL}""")
+#: What images, Spring and librdkafka put before Kafka's name of a setting, after `_squeezed`.
 _PREFIXES = re.compile(
     r"^(?:kafka(?:cfg)?|springkafka(?:producer)?(?:properties)?|properties|(?:topic)?(?:requestrequired)?)"
 )
@@ -44,6 +50,6 @@ def replacement(document: Document, number: int, present: Property, value: str) 
     if match is None or kafka_value(present.name, match["value"]).lower() != present.value.lower():
         raise NotSafe("its value is not written in that line as a plain word")
     start, end = match.span("value")
-    if start >= len(line):
+    if start >= len(line):  # the value is in the next line
         number, start, end = number + 1, start - len(line), end - len(line)
     return document.changed(Splice(number, start, end, value))

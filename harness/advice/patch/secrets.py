@@ -1,4 +1,9 @@
-"""Which lines of a user's file may be printed. Any text can be a secret, so only what is recognized is shown."""
+"""Which lines of a user's file may be printed. Any text can be a secret, so only what is recognized is shown.
+
+`advise --patch` asks this for each line of its diff. A line passes if it has no suspect word, and each of its keys
+is a Kafka setting unrelated to security, describes the deployment, opens a block or has a trivial value. So
+`min.insync.replicas=2` and `image: kafka` are shown, and `MY_VARIABLE=abc` is not.
+"""
 
 import re
 
@@ -17,6 +22,7 @@ _STRUCTURE = re.compile(
     "|restart|ports?|volumes|instance_type|source|(?:KAFKA_(?:KRAFT_)?)?CLUSTER_ID"
     "|(?:KAFKA_)?JMX_(?:PORT|HOSTNAME)|KAFKA_LOG4J_(?:ROOT_LOGLEVEL|LOGGERS)|KAFKA_CREATE_TOPICS"
 )
+#: Only brackets, the end of a here-document, a YAML merge key, or the first line of a Terraform block.
 _WITHOUT_KEYS = re.compile(r"""[\s{}\[\](),-]*|\s*(?:[A-Z]{1,12}|<<: \*[\w-]+|\w+(?: "[\w-]+")* \{)\s*""")
 _COMMENT = re.compile(r"(?:^|\s)(?:#|//|!)")
 #: A comment of several ordinary words.
@@ -45,10 +51,10 @@ def is_harmless(line: str, previous: str = "", allows_prose: bool = False) -> bo
 
 def _is_known(key: re.Match[str], previous: str) -> bool:
     name, rest = key[1], key.string[key.end() :]
-    if name == "value":
+    if name == "value":  # of a variable in Kubernetes, so the `name` before it decides
         named = re.findall(r"""name["']?:\s*["']?(\w+)""", f"{previous} {key.string[: key.start()]}")
         return bool(named) and _is_setting(named[-1]) and not _SUSPECT.search(named[-1])
-    is_base64 = key[2] == "=" and not rest
+    is_base64 = key[2] == "=" and not rest  # the "key" may be a secret that ends with padding
     return _is_setting(name) or bool(
         _STRUCTURE.fullmatch(name) or _PLAIN.match(rest) or (_OPENING.match(rest) and not is_base64)
     )

@@ -81,6 +81,7 @@ def wishes(change: Change, subject: Subject, given: Given) -> list[Wish]:
     if change.name == REPLICATION:
         inherits = subject.has_new_topics or any(topic.replicas is None for topic in topics)
         return [*(_of_nodes(change, subject, given) if inherits else ()), *_of_replicas(change, topics)]
+    # If all these topics have their own minimum, lower only theirs, so that other topics stay as safe as they are.
     if _is_lowering(change) and not subject.has_new_topics and all(MIN_ISR in one.modelled for one in topics):
         own = list(_of_topics(change, topics))
         if own:
@@ -111,12 +112,14 @@ def _placed(change: Change, present: Property | None, slot: Slot | None, origin:
 
 def _of_producer(change: Change, given: Given) -> Wish:
     present, in_flight = given.producer.get(change.name), given.producer.get("max.in.flight.requests.per.connection")
+    # The other change is idempotence, with which a producer allows at most 5 requests in flight.
     if change.name != "acks" and in_flight and position_of(in_flight.origin) and int(in_flight.value) > _MOST_IN_FLIGHT:
         return Wish(change.name, change.value, in_flight.origin, by_hand=f"first lower {in_flight.name} to 5")
     return _placed(change, present, given.producer_slot, "the producers")
 
 
 def _of_size(change: Change, description: Description) -> Wish:
+    """Add nodes. A patch can only add brokers, and only if a file has a count for them (`size`), such as `replicas`."""
     size = next((group.size for group in description.groups if group.size), None)
     if change.name == BROKERS and size is not None:
         return Wish(size.name, str(int(size.value) + int(change.value) - int(change.before)), size.origin, present=size)

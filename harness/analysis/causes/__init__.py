@@ -1,13 +1,15 @@
-"""Finds the causes of a violation or an event, for the terminal, the report page and the debugger.
+"""Explains how a run came to violate a rule, for the terminal, the report page and the debugger.
 
-`Causes` is the entry point.
+`Causes` answers three questions. None of them uses knowledge of which bug was injected.
 
-- `steps`: at most six steps that lead to a violation (`subject`, `ranking`, `steps`).
-- `parting`: where a failing run and its nearest passing run part (`contrast`).
-- `chain`: exactly which simulation step triggered an event, and which step triggered that one (`chain`).
+- `steps`: what led to the violation? It finds the violation's *subject* (its partitions, groups and nodes), scores
+  the earlier events and messages by how unusual they are and how closely they concern that subject, and puts the
+  best into at most six sentences. This is a heuristic.
+- `parting`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
+- `chain`: exactly which simulation step triggered an event, and which step triggered that one?
 
-`steps` needs only the history, so it also works for real clusters. It knows more with the `Trace` of a replay and with
-passing runs. Nothing here knows which bug is on.
+`steps` needs only the history, so it also works for real clusters. A `Trace` comes from replaying a simulation, and
+adds the messages between nodes. `chain` needs it, and `steps` is better with it.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -98,12 +100,16 @@ class Causes:
         for run in passing:
             other = notable(subject, run.events)
             difference = _Difference(run, unmatched(own, other), unmatched(other, own))
+            # `subject.end` is the index just after the violation. What the failing run did later cannot be a cause.
             if difference.only_passing or any(event.index < subject.end for event in difference.only_failing):
                 differences.append(difference)
         if not differences:
             return None
 
         def distance(difference: _Difference) -> tuple[bool, bool, int]:
+            """Prefer a run that differs before the violation, then one with events of its own, then the most
+            similar.
+            """
             differing = difference.only_failing + difference.only_passing
             is_after_violation = all(event.time_us > subject.last_us for event in differing)
             return is_after_violation, not difference.only_passing, len(differing)
@@ -112,6 +118,7 @@ class Causes:
         here = [event for event in here if event.index < subject.end]
 
         def lines(past: Past, events: Sequence[Event]) -> list[str]:
+            """Describe the first event, and the next one that is about the subject itself, if there is such a one."""
             later = sorted(events[1:], key=lambda event: subject.closeness(event) < Closeness.SUBJECT)
             closest = [*events[:1], *later][:_PARTING_EVENTS]
             wording = Wording(past, subject, None)

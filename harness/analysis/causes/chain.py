@@ -3,6 +3,11 @@
 Each step was triggered by exactly one earlier step, which sent the message or set the timer. So the causes of an event
 form a chain, and the chain is correct by construction. Routine steps, such as ZooKeeper responses and metadata
 replication, are only counted.
+
+A step is one callback of the simulator's scheduler. The `Trace` of a replay knows each step's cause, its events, and
+the message that arrived in it. The debugger prints the chain, such as: a broker became leader, because the
+controller wrote a new leader, because a fault killed the old one. An event's `key` is its partition or group; events
+about other keys are left out.
 """
 
 from collections.abc import Iterator
@@ -52,6 +57,7 @@ class StepChain:
     def to(self, effect: Event | Message) -> Iterator[Cause]:
         """Yield the steps that led to an event or to the arrival of a message, the latest first."""
         trace = self._trace
+        # `before` limits the first step to the events that precede the effect.
         if isinstance(effect, Message):
             yield Cause(effect.sent_us, f"{self._names(effect.source)} sent it")
             step, before, key = effect.sent_step, None, None
@@ -79,6 +85,7 @@ class StepChain:
             if message is not None:
                 between += 1
                 request = message.answers
+                # This response was released by other work. Follow its request instead of that work.
                 if key is not None and request is not None and not self._leads_to(request, cause):
                     yield from self._served(request, cause, key)
                     cause = request.sent_step

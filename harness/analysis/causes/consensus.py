@@ -1,6 +1,11 @@
 """Finds the message of Raft or Zab on which a node acted.
 
 These nodes sync a file before they act, and read other messages meanwhile. So the message is recognised by its content.
+
+The explanation of a violation uses this to add "it acted on Vote from controller 2" to an event such as a granted
+vote. The `Trace` of a replay has all messages. A message's `read_step` is the simulation step in which its receiver
+read it, and `read_event` the number of history events before that. The search goes back through what the node has
+read since it started. If no content fits, it takes a message that was read in the event's own step.
 """
 
 from bisect import bisect_right
@@ -66,6 +71,7 @@ def _explains_in_raft(content: Any, event: Event) -> bool:
 
 
 def _explains_in_zab(content: Any, event: Event) -> bool:
+    """Whether a message of ZooKeeper's protocol leads to this event. A `Promise` acknowledges an epoch or a zxid."""
     match event, content:
         case (ev.Promise(what="accepted epoch"), zab.LeaderInfo()) | (ev.ZkState(state="leading"), zab.Ack()):
             return True

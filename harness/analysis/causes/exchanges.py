@@ -105,6 +105,7 @@ class Exchanges:
             return None
         if message.read_step == step:
             return message
+        # The trigger was read in an earlier step, so the node may have gone on to another unanswered request.
         queue = self._queued.get(event.node, [])
         queue = queue[: bisect_right(queue, event.index, key=lambda one: one.read_event)][-_MAX_QUEUED:]
 
@@ -117,6 +118,7 @@ class Exchanges:
         names = {(one.f.replace("-", "") + "request", broker_of(one)) for one in recorded}
         named = [one for one in waiting if (type(one.content).__name__.lower(), one.source) in names]
         if not named and message in queue and message not in waiting:
+            # The trigger was answered already. Guess only if exactly one rare request is waiting.
             named = [one for one in waiting if not is_steady(one)]
             return named[0] if len(named) == 1 else None
         if named:
@@ -165,14 +167,13 @@ class Exchanges:
         """Remark if a broker answers for a group or a transactional id although another broker has taken it over."""
         content, past = response.answers and response.answers.content, self._past
         topic = TRANSACTIONS_TOPIC if hasattr(content, "transactional_id") else OFFSETS_TOPIC
+        # Only requests to a coordinator count. One with a transactional id and a topic goes to a partition's leader.
         if not hasattr(content, "group") and (topic == OFFSETS_TOPIC or hasattr(content, "topic")):
             return
         topic = OFFSETS_TOPIC if hasattr(content, "offsets") else topic
-        if (
-            "COORDINATOR" in (error_of(response) or "")
-            or messages.name_of(response.answers or response) == "FindCoordinator"
-        ):
-            return
+        has_declined = "COORDINATOR" in (error_of(response) or "")
+        if has_declined or messages.name_of(response.answers or response) == "FindCoordinator":
+            return  # the broker did not act as the coordinator
         sent = self.trace.events_of(response.sent_step).stop
         stored = [one for one in partitions if one.startswith(topic)]
         start = past.last(sent, ev.LeaderStart, key=stored[0]) if len(stored) == 1 else None
@@ -291,6 +292,7 @@ class Exchanges:
             yield Remark(UNUSUAL + 1 if is_lost or write.source != request.source else CONTEXT, words + lost)
 
     def _control_remarks(self, request: Message) -> Iterator[Remark]:
+        """Remark on a controller's request to a ZooKeeper-mode broker whose epochs are stale, or that was refused."""
         past, content, before = self._past, request.content, request.read_event
         start = past.node(request.destination).at(before - 1).start
         registrations: list[ev.BrokerRegistration | ev.BrokerRegistered] = [

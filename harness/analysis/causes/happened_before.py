@@ -3,6 +3,9 @@
 A history records no messages, so they are inferred from pairs of events. Examples: a controller's request and its
 acceptance, a vote and the election that it decided, an ISR proposal and its response, and a record in the leader's log
 and in a follower's.
+
+Both ends of a message derive the same name for it, such as ("record", "orders-0", 7). An event that receives a name
+is linked to the latest event that sent it. An election is the exception: it is linked to all its votes.
 """
 
 from collections.abc import Sequence

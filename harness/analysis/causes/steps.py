@@ -170,7 +170,12 @@ def _novelty(other: Candidate, chosen: Candidate) -> float:
 
 
 def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
-    """Return whether another candidate says the same better: an event for its message, or the reverse for ZooKeeper."""
+    """Return whether another candidate of the step says the same better. There are three cases:
+
+    - A coordinator's bare request or response (EXCHANGES) gives way to an event that names the error.
+    - An event that only records a request to ZooKeeper or a broker gives way to the sent message, with its fields.
+    - A received message gives way to an event that it caused, if that has at least half of its score.
+    """
     if candidate.event is not None and candidate.event.f in EXCHANGES:
         return any(one.event is not None and one.event.f not in EXCHANGES and one.event.error for one in others)
     if candidate.event is not None:
@@ -191,6 +196,7 @@ def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
         if other.closeness < min_closeness and other.message is not best.message:
             continue
         adds_remark = any(remark.weight >= UNUSUAL and remark not in best.remarks for remark in other.remarks)
+        # Something new and unusual needs a lower score than a plain change of state, and may add one clause more.
         if adds_remark and other.closeness >= Closeness.INVOLVED:
             deserves_clause = other.score >= top / 4 and len(shown) <= _MAX_CLAUSES
         else:
@@ -265,6 +271,7 @@ class Wording:
             [one for one in candidates if one.score > _IMPORTANT_SHARE * best.score or not jumps_over_a_step(one)]
         )
         first, *others = dict.fromkeys(map(self._clause, clauses))
+        # Name the node, such as "broker 1 ", only in the first clause.
         who = re.match(r"\D*\d+ |", first)[0]  # type: ignore[index]  # the pattern always matches
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
         remarks = _strongest_remarks(clauses, candidates)

@@ -28,6 +28,7 @@ from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import is_partition, key_of, topic_of
 from fencepost.histories.vocabulary import SECTIONS
 
+#: The name of an observation -> the area that it belongs to, such as "Raft" or "ZooKeeper".
 _SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
 #: The names of rules that set a deadline. Their violations have the time at which the checker noticed.
 _DEADLINE = re.compile("Eventually|BoundedTime|Availability|Stray|Hanging")
@@ -121,10 +122,12 @@ class Subject:
 
     def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
         self.time_us: int = violation["time_us"]
+        # "quiet-end" is the end of the recovery period, which is a deadline too.
         self.is_overdue = bool(_DEADLINE.search(violation["rule"])) or any(one.f == "quiet-end" for one in evidence)
         self.last_us = self.time_us - (1 if self.is_overdue else 0)
         self.end = next((one.index + 1 for one in reversed(past.events) if one.time_us <= self.last_us), 0)
         self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
+        # What the checker has attached for explanations. Its `row` names an entry of a node's state that is wrong.
         details = Details.of(violation)
         self.onset_us = self.time_us if details.since_us is None else _as_printed(details.since_us)
         self.times_us = [_as_printed(time_us) for time_us in details.times_us or self._usual_times_us(past, details)]

@@ -122,6 +122,7 @@ def controller_claimed(past: Past, event: ev.ControllerClaimed) -> Iterator[Rema
 
 
 def idle_driver(past: Past, event: ev.ControllerClaimed) -> Iterator[Remark]:
+    """Remark if a new KRaft controller of a migrating cluster never claims /controller in ZooKeeper (KIP-866)."""
     is_finalised = any(one.step == "finalise-controller" for one in past.earlier(event.index, ev.MigrationStep))
     must_take_over = past.header.mode == "migration" and not is_finalised and event.node in past.quorum
     end = past.following(event, ev.MigrationClaimed, ev.ControllerRenounced, ev.NodeStopped)
@@ -195,6 +196,7 @@ def broker_registration(past: Past, event: ev.BrokerRegistration) -> Iterator[Re
 
 
 def promise(past: Past, event: ev.Promise) -> Iterator[Remark]:
+    """Remark if a node has promised something to others, such as an epoch, that was not yet on its disk."""
     if event.what == "producer id block":
         yield from acts_as_controller(past, event)
     durable = None if event.what.startswith("producer id") else event.durable  # Those are not on the node's disk.

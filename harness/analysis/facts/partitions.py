@@ -72,6 +72,7 @@ def _proposal(past: Past, event: ev.HighWatermark | ev.IsrChanged) -> ev.IsrProp
 
 
 def high_watermark(past: Past, event: ev.HighWatermark) -> Iterator[Remark]:
+    """Remark if a high watermark covers a divergent record, or records that a present or proposed ISR member lacks."""
     logs = past.logs(event.key).at(event.index)
     own = logs.of(event.node)._replace(end=event.high_watermark)
     if event.role != LEADER:
@@ -118,6 +119,7 @@ def follower_start(past: Past, event: ev.FollowerStart) -> Iterator[Remark]:
 def log_append(past: Past, event: ev.LogAppend) -> Iterator[Remark]:
     previous = past.last(event.index, ev.LogAppend, ev.FollowerStart, ev.LogTruncate, node=event.node, key=event.key)
     isr = past.replicas(event.key).at(event.index).get(event.node, Replica()).isr
+    # A leader that is alone in its ISR should commit this append at once.
     if isr == (event.node,) and past.logs(event.key).at(event.index).of(event.node).high_watermark == event.base_offset:
         yield from _waiting_records(past, event, isr)
     if event.role == "follower" and isinstance(previous, ev.LogPosition) and (divergence := _divergence(past, event)):
@@ -126,6 +128,7 @@ def log_append(past: Past, event: ev.LogAppend) -> Iterator[Remark]:
 
 
 def log_shortened(past: Past, event: ev.DiskLost | ev.LogTruncate | ev.LogOpened) -> Iterator[Remark]:
+    """Remark if a replica has lost committed records, unless their topic was deleted."""
     logs = past.logs(key_of(event.key))
     before, after = (logs.at(index).of(event.node) for index in (event.index - 1, event.index))
     committed = logs.at(event.index).committed
@@ -240,10 +243,11 @@ def metadata_write(past: Past, event: ev.MetadataWrite, partitions: Collection[s
     registered = [record["broker_id"] for kind, record in event.records if kind == "RegisterBrokerRecord"]
     for partition in partitions:
         before = after = _committed(past, partition, event.index)
-        is_whole = False
+        is_whole = False  # the write states the whole partition, so every member of its ISR counts as new
         for kind, record in event.records:
             if record_partition(record) == partition:
-                after, is_whole = partition_after(after, kind, record) or after, is_whole or kind == "PartitionRecord"
+                after = partition_after(after, kind, record) or after
+                is_whole = is_whole or kind == "PartitionRecord"
         if after.topic_id == before.topic_id:
             elected = None if after.leader == before.leader else after.leader
             new = [member for member in after.isr if is_whole or member not in before.isr or member == elected]

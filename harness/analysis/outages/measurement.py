@@ -171,7 +171,8 @@ class _Observer:
                 self._forget(name)
 
     def _process_changed(self, event: ev.Observation) -> None:
-        node, gone = event.node, event.node if isinstance(event, ev.NodeStopped | ev.NodePaused) else None
+        node = event.node
+        gone = node if isinstance(event, ev.NodeStopped | ev.NodePaused) else None
         self._controller = self._timeline.controller.at(event.index)
         self._reach.move_to(event.index, event.time_us)
         self._update_controller(gone)
@@ -215,8 +216,9 @@ class _Observer:
         if partition is None or event.node not in partition.leaders:
             return
         leader = partition.replicas[event.node]
-        if (WRITES, name) in self._open and len(leader.isr) >= _assignment(leader)[1]:
-            self._record(WRITES, name, True, (), None)
+        _, min_isr = _assignment(leader)
+        if (WRITES, name) in self._open and len(leader.isr) >= min_isr:
+            self._record(WRITES, name, works=True, nodes=(), setting=None)
             self._update_partition(name)
         # Each of the records has reached every ISR member since its append, so these connections worked then.
         if not self._reach.holds:
@@ -309,7 +311,8 @@ class _Observer:
         """Return the setting that delays a leader failover: a timeout, or a replication factor of 1."""
         if any(member != partition.led and self._reach.runs(member) for member in partition.latest.isr):
             return self._session_timeout
-        if len(_assignment(partition.latest)[0]) == 1:
+        assigned, _ = _assignment(partition.latest)
+        if len(assigned) == 1:
             offsets = topic_of(name) == OFFSETS_TOPIC
             default = "offsets.topic.replication.factor" if offsets else "default.replication.factor"
             # The topic may have been created with its own factor, or reassigned.
@@ -338,7 +341,7 @@ class _Observer:
         elif place in self._served:
             fault = self._reach.fault_at(nodes, self._now_us)
             decides = None if fault is None or setting == _LOADING else self._with_value(setting, key)
-            self._open[place] = Outage(what, key, self._now_us, self._now_us, True, fault, decides)
+            self._open[place] = Outage(what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides)
 
     def _with_value(self, setting: str | None, key: str | None) -> str | None:
         if setting is None:

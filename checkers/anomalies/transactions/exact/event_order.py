@@ -2,6 +2,10 @@
 
 Only the events between the two ends of an edge are visited (Pearce and Kelly, *A dynamic topological sort algorithm for
 directed acyclic graphs*, 2006). Removing an edge needs no work.
+
+The search for a valid order of transactions uses this. An event is a node of its graph of "must happen before", such
+as a commit. An edge leads from its `tail` to its `head`; `graph.after` and `graph.before` are the adjacency lists.
+The search tries an order of two writes (a CHOSEN `WriteOrder`) by adding its edges, and a cycle refutes that choice.
 """
 
 from collections.abc import Iterable, Sequence
@@ -38,6 +42,7 @@ class EventOrder:
         if edge.tail in following:
             return [edge, *self._path_with_fewest_choices(edge.head, edge.tail)]
         preceding = self._reachable(edge.tail, self._graph.before, low, high)
+        # Reuse the same positions, but put all that leads to the tail before all that follows the head.
         events = [*sorted(preceding, key=position.__getitem__), *sorted(following, key=position.__getitem__)]
         for event, place in zip(events, sorted([position[event] for event in events]), strict=True):
             position[event] = place
@@ -59,6 +64,8 @@ class EventOrder:
         return found
 
     def _path_with_fewest_choices(self, source: int, target: int) -> list[Edge]:
+        """Avoid chosen edges: the fewer choices a cycle has, the more combinations of choices it rules out."""
+
         def cost(head: int, reason: Reason) -> float:
             if self.position[head] > self.position[target]:
                 return inf

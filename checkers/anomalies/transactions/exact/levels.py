@@ -1,7 +1,11 @@
-"""Decides the levels for which the search for anomalies is incomplete (see `completeness`).
+"""Decides the isolation levels that are still open after Elle's search for anomalies has found no violation.
 
-The exact search decides its nine levels both ways. Any other level holds if one of these nine that implies it holds. If
-none does, it stays undecided.
+That search misses cycles that depend on an order of writes that no read shows. `findings.incomplete` maps each
+affected level to a text that says what was missed. The exact search (`refutation`) considers all orders of the
+writes, and returns None if one fits, or else a proof that none does.
+
+It decides the nine EXACT_LEVELS both ways. Any other level holds if one of these nine that implies it holds. If not,
+the level stays undecided: it gets a *gap*, which makes the verdict UNKNOWN.
 """
 
 from fencepost.checkers.anomalies.transactions.analysis import AnalysisState
@@ -22,6 +26,7 @@ from fencepost.checkers.anomalies.transactions.exact.problem import Level, Probl
 from fencepost.checkers.anomalies.transactions.exact.proof import Proof
 from fencepost.checkers.anomalies.transactions.exact.solver import SolverMissing
 
+#: A `Level` is the anomaly that refutes it, and the order that it also respects: none, each process's, or real time.
 #: Each level comes after those that it implies.
 EXACT_LEVELS = {
     "prefix": Level(NO_PREFIX_ORDER, ""),
@@ -42,6 +47,7 @@ def decide_levels(problem: Problem, findings: AnalysisState, *, lists: bool) -> 
 
     Raises Exhausted when the budget runs out.
     """
+    # The exact search presumes that reads are repeatable and return committed values.
     presumed = forbidden(["read-committed"], ["internal"])
     unmet = next((anomaly.kind for anomaly in findings.anomalies if anomaly.kind in presumed), None)
     proofs: dict[str, Proof | None] = {}
@@ -50,6 +56,7 @@ def decide_levels(problem: Problem, findings: AnalysisState, *, lists: bool) -> 
         if unmet:
             findings.evidence.gap(f"{undecided}. It needs a history without {unmet}; {_WEAKER_MEANING}")
             continue
+        # If only unknown orders of writes could be missed, and this history has none, the first search was complete.
         if findings.has_searched_cycles and missing in (UNREAD, UNORDERED) and not problem.has_choices():
             del findings.incomplete[name]
             continue

@@ -169,6 +169,7 @@ class Precedence:
         moments = [(one.call, False, node) for node, one in transactions] + [
             (one.ret, True, node) for node, one in transactions if one.ret is not None
         ]
+        # Consecutive completions share one junction. Once an invocation follows it (`is_used`), a new one is needed.
         moment, is_used = None, True
         for _, completes, node in paced(sorted(moments), self.spend):
             if completes and is_used:

@@ -1,4 +1,8 @@
-"""The input of the exact search: the committed transactions, what they read and wrote, and the level."""
+"""The input of the exact search: the committed transactions, what they read and wrote, and the level.
+
+The exact search decides an isolation level by looking for an order of the writes to each key that explains all
+reads. Example: T0 writes x = 1, and T1 reads it. Then `written` is [{x: 1}, {}] and `sources` is [{}, {x: 0}].
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
@@ -65,6 +69,7 @@ class Problem:
 
     def has_choices(self) -> bool:
         """Whether the known order of some key's writers is not one chain."""
+        # Count the chains of each key: one for each writer, less one for each writer that continues a chain.
         ends: Counter[Any] = Counter(key for written in self.written for key in written)
         for key, later in self.known.items():
             ends[key] -= len({following[0] for following in later.values() if len(following) == 1})
@@ -92,6 +97,7 @@ def problem_of(seen: Observed, known: KnownOrders, spend: Spend) -> Problem:
     """
     sources = [{read.key: read.source for read in reads} for reads in paced(seen.reads, spend)]
     whole = Problem(seen.transactions, sources, seen.written, known)
+    # `seen.observed` has, for each transaction, the writers whose values it read.
     shown = {writer for observed in seen.observed for writer in observed}
     committed = [node for node, transaction in enumerate(seen.transactions) if transaction.type == OK or node in shown]
     return whole if len(committed) == len(sources) else whole.restricted(committed, spend)

@@ -2,6 +2,13 @@
 
 A wrote a key before B did if the opposite order would close a cycle. That is so if A's write precedes B's commit, or if
 A commits before a reader of B's version starts. Each inferred order adds edges, which may force further orders.
+
+This runs before the SAT search for an order of the writes, and leaves it fewer choices. The graph says what must
+happen before what. Its nodes are *events*: transaction t has `width` of them from `width * t` on, its start and its
+commit, which are one event under serializability. Events from `first_junction` on only bundle edges.
+
+Each pass sorts the graph, computes the ancestors of every event, and adds the edges that each forced order implies
+(`edges_of`). The edges carry a rising `step`, so that a proof can justify them by earlier ones.
 """
 
 from collections.abc import Iterator, Sequence
@@ -59,6 +66,7 @@ class _Window:
         slots = {transaction: slot for slot, transaction in enumerate(self._transactions)}
         #: A commit has the bit after that of its start.
         self._bit = bits = {event: width * slots[event // width] + event % width for event in own}
+        # Event -> the set of itself and its ancestors.
         self._past: dict[int, int] = {}
         past = self._past
         graph.spend(len(events))
@@ -93,12 +101,15 @@ class _Window:
         """Yield (first, second) for the forced orders of a key, except those that follow from others."""
         graph, past, bits = self._graph, self._past, self._bit
         commits = sum(1 << bits[graph.commit(writer)] for writer in writers)
+        # 1 under snapshot isolation, else 0. There the writers of a key cannot overlap, so one that only starts before
+        # `second` commits is earlier. The shift turns the bit of its start into that of its commit.
         to_commit = graph.commit(0) - graph.first_write(0)
         read_ends = graph.read_ends[key]
         known: dict[int, int] = {}  # writer -> the commits of itself and of the writers before it
         for second in writers:
             commit = graph.commit(second)
             earlier = past[commit] << to_commit if to_commit else past[commit]
+            # Add what precedes the reads of the version of `second`, without the reading event itself.
             for end in read_ends.get(second, ()):
                 if end in past:
                     earlier |= past[end] ^ (1 << bits[end]) if end in bits else past[end]
@@ -109,5 +120,6 @@ class _Window:
                 bit = earlier.bit_length() - 1
                 first = self._transactions[bit // graph.width]
                 yield first, second
+                # Drop `first` and the writers before it, whose order follows by transitivity.
                 earlier ^= earlier & known[first] if first in known else 1 << bit
             known[second] = all_earlier

@@ -27,6 +27,6 @@ KINDS = (
         "etcd-requests",
         "etcd's store with revisions, transactions and leases, as its robustness tests record it",
         make,
-        Reader("etcd-requests", dict.fromkeys(REQUESTS, read_request), refine=use_revisions),
+        read=Reader("etcd-requests", dict.fromkeys(REQUESTS, read_request), refine=use_revisions),
     ),
 )

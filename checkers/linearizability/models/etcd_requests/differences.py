@@ -1,4 +1,10 @@
-"""Compares a response with the model's, and names the first field that differs, as etcd's reports spell it."""
+"""Compares a response with the model's, and names the first field that differs, as etcd's reports spell it.
+
+The linearizability check of etcd's robustness reports uses this to accept or reject an operation: `got` is the
+recorded response, and `due` the one that the model computes. An `Answer` has the store's revision and a body:
+`Found` for a range, `TxnResult` for a transaction, or an error's text with the revision 0. Each of `kvs` is (key,
+value, mod revision, version), sorted by key. A recorded body may be a plain tuple, so it is read by position.
+"""
 
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest

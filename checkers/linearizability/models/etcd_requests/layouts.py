@@ -1,4 +1,7 @@
-"""Reads requests and responses in each layout of etcd's `tests/robustness/model`, from February 2023 on.
+"""Converts the JSON requests and responses of etcd's robustness tests to operations for the linearizability check.
+
+The JSON mirrors the Go structs of etcd's `tests/robustness/model`. Their fields have changed over time, and every
+layout from February 2023 on is read:
 
 until May 2023    Conds, Ops, TxnResult and OpsResult; at first a `get` has only a Value, and conditions compare it
 until June 2023   a step has its Key, Value and WithPrefix itself; an error is Err
@@ -137,6 +140,7 @@ def _step(one: _Struct) -> TxnStep:
 
 
 def _answer(f: str, request: object, response: _Struct) -> Answer:
+    """Return the response as (revision, body). The revision 0 marks an error, and what is None is not checked."""
     if error := _optional(response, str, "ClientError"):
         return Answer(0, error.removeprefix("etcdserver: "))
     if f in ("defragment", "compact"):  # one member answers them, with a revision that may be old

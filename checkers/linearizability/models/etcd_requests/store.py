@@ -112,6 +112,7 @@ class EtcdRequests(SequentialModel):
         return all(kind == "range" for kind, *_ in steps)
 
     def tells(self, operation: Operation) -> bool:
+        """Whether its result could contradict the model, so that it counts as a test."""
         return not operation.crashed and operation.result != Answer(None)
 
     def partition(self, operation: Operation) -> Hashable:
