@@ -1,4 +1,9 @@
-"""The columns of a comparison's tables, and the lines that say how the figures grow."""
+"""The columns of a comparison's tables, and the lines that say how the figures grow.
+
+`fencepost compare` times an event, such as a failover, with ZooKeeper and with KRaft and for several numbers of
+partitions. Each event is a measurement (`what`) and gets a table. A figure is one of its durations, and a column.
+`growth_us` is a figure's slope: microseconds for each further partition.
+"""
 
 from typing import NamedTuple
 
@@ -87,6 +92,7 @@ def growth_lines(comparison: Comparison, what: str) -> list[str]:
     lines = []
     for column in TABLES[what].columns:
         slopes = [growth_us(comparison, what, mode, column.figure, column.since) for mode in modes_of(what)]
+        # A figure from which others are counted is a constant timeout, so its own growth is not shown.
         is_timeout = any(other.since == column.figure for other in TABLES[what].columns)
         if not is_timeout and None not in slopes:
             since = f", once {column.since}" if column.since else ""

@@ -96,6 +96,7 @@ def answer_of(event: Event) -> str | None:
 
 
 def _is_client(event: Event) -> bool:
+    """Whether the event is of the workload. Higher process ids send the admin requests that count as faults."""
     return event.process is not None and event.process < OPERATORS_PROCESS
 
 
@@ -177,17 +178,24 @@ def _waited_us(asked: list[tuple[int, int, bool]], begin_us: int) -> int | None:
     This is the time from the first request to the last failure before the first success, and at least the latency of
     that success.
     """
-    later = [one for one in asked if one[0] >= begin_us]
-    served = min(((until_us, since_us) for since_us, until_us, is_served in later if is_served), default=None)
-    if served is None:
+    later = [(since_us, until_us, is_served) for since_us, until_us, is_served in asked if since_us >= begin_us]
+    successes = [(until_us, since_us) for since_us, until_us, is_served in later if is_served]
+    if not successes:
         return None
-    before = [(since_us, until_us) for since_us, until_us, _ in later if until_us < served[0]]
-    return max([served[0] - served[1], *(until_us - min(before)[0] for _, until_us in before)])
+    served_us, asked_us = min(successes)
+    latency_us = served_us - asked_us
+    failures = [(since_us, until_us) for since_us, until_us, _ in later if until_us < served_us]
+    if not failures:
+        return latency_us
+    first_request_us = min(since_us for since_us, _ in failures)
+    last_failure_us = max(until_us for _, until_us in failures)
+    return max(latency_us, last_failure_us - first_request_us)
 
 
 def _after(fault: ev.Injected, end_us: int, roles: Roles, asked: _Requests) -> After:
+    """Return what followed a fault. Each recovery time is the longest among the roles or keys of its kind."""
     begin_us, after = fault.time_us, After()
-    if fault.error is not None:
+    if fault.error is not None:  # it was skipped
         return after
     faulted = set(fault.nodes) if fault.node is None else {fault.node}
     for role, holders in roles.items():

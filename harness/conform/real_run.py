@@ -132,6 +132,7 @@ def _attempted_faults(events: Iterable[Event], faults: int) -> dict[int, ev.Inje
 
 def _as_injected(fault: Fault, event: ev.Injected, header: Header, roles: Roles, downtime: Iterable[Downtime]) -> Fault:
     """Return the fault with the time, target and duration that it really had."""
+    # The number of the fault's random stream is by default its position in the schedule, which may change here.
     draws = event.fault if fault.draws is None else fault.draws
     target = fault.target
     if target.get("role") in _ANY and event.node is not None:
@@ -182,9 +183,12 @@ def _workload(events: Iterable[Event], clients: int, heal_us: int) -> Operations
     first_fault_us = next((event.time_us for event in events if event.type == FAULT), heal_us)
     for event in events:
         if event.type == INVOKE and event.process is not None and event.process < OPERATORS_PROCESS:
+            # As in Jepsen, a client's process id grows by the number of clients after each indeterminate operation.
             client = event.process % clients
             fields = _operation_fields(event, client)
             operation = {"at_us": event.time_us + STARTED_US, "client": client, "f": event.f, **fields}
+            # The history lacks the workload's flags, so restore them: administration outside the fault period is
+            # retried, and a consumer that subscribes after the faults leaves its group first.
             is_fault_period = first_fault_us <= event.time_us < heal_us
             if event.f in ("create-topic", "alter-config", "create-acl", "delete-acl") and not is_fault_period:
                 operation["retry"] = True

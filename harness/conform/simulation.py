@@ -1,4 +1,9 @@
-"""Runs the model on the spec of a real run, with several seeds, in several processes."""
+"""Runs the model on the spec of a real run, with several seeds, in several processes.
+
+`fencepost conform` asks whether the simulated Kafka (the model) could have done what real servers did. The spec has the
+real run's cluster, operations and faults; the seed varies the latencies. Each simulation is reduced to its `Facts`: the
+clients' errors, and the leaders and recovery times after each fault. The caller compares the real run's with those.
+"""
 
 from dataclasses import replace
 
@@ -28,5 +33,6 @@ def simulate_seed(spec: RunSpec) -> Facts:
         execution = Execution(spec)
         execution.run_to_end()
     events = execution.recorder.events
+    # `fault` is the position in the schedule. A fault may have several events; in reverse order the first one wins.
     first = {one.fault: one for one in reversed(events) if isinstance(one, Injected)}
     return facts(events, sorted(first.values(), key=lambda one: one.fault or 0))

@@ -2,6 +2,8 @@
 
 In KRaft mode, the committed metadata is the newest image that a running node has applied. In ZooKeeper mode, it is the
 ensemble's data tree. A broker acts on its own view, which may be older.
+
+The debugger replays a simulated run up to a time, and answers its commands from this read-only view of the nodes.
 """
 
 from dataclasses import dataclass
@@ -129,7 +131,11 @@ class ClusterState:
             for node in self.cluster.nodes.values()
             if node.controller is not None
         ]
-        return max(known, key=lambda one: (one[0], one[1].next_offset), default=(True, MetadataImage()))[1]
+        if not known:
+            return MetadataImage()
+        # Each is (whether all of it is committed, image).
+        _, newest = max(known, key=lambda one: (one[0], one[1].next_offset))
+        return newest
 
     @cached_property
     def _tree(self) -> DataTree:

@@ -95,6 +95,7 @@ class Positions:
     def back(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
         """Like `next`, but search backwards."""
         if kind == MESSAGE:
+            # The counts include the current message or event, which must not be found again.
             last = position.arrivals - (1 if isinstance(position.at, Message) else 0)
             found = range(last - 1, -1, -1)
             return next((self._at_arrival(number) for number in found if self._message_matches(number, words)), None)
@@ -112,6 +113,7 @@ class Positions:
     def message_words(self, message: Message) -> str:
         """Describe a message with its sender and receiver, and with Kafka's name if the model has another."""
         names, words = self.past.names, message_sentence(message.content)
+        # In a response, `answers` is its request.
         api = api_of((message.answers or message).content)
         if api not in type(message.content).__name__ and not is_for_zookeeper(message):
             words = f"{api}{'Request' if message.answers is None else 'Response'} as {words}"

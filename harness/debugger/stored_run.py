@@ -1,4 +1,12 @@
-"""Opens a stored run for inspection at any time."""
+"""Opens a stored run for inspection at any time.
+
+A stored run is a directory with the input of a simulation (its spec), its history and its results. The nodes' state is
+not stored. But the simulation is deterministic, so it is run once more, with checkpoints on the way and a trace of its
+messages. `at` then restores the nearest earlier checkpoint, and runs on from there.
+
+The replay must match the stored history. `model_of` says whether the simulator's code is the `SAME` as when the run was
+stored; if not, `SINCE` has the sentence that explains a difference.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -57,6 +65,7 @@ class StoredRun:
         self.verdict: str = VerdictWord(results.get("verdict", UNKNOWN))
         self.violations: list[dict[str, Any]] = results.get("violations", [])
         self.has_application = "application" in results
+        #: The simulator raised an exception in the stored run, so the same is expected of each replay.
         self._crashes = crash is not None
         model = model_of(results)
         try:
@@ -75,6 +84,7 @@ class StoredRun:
             ) from None
         self.end_us: int = execution.cluster.now_us
         difference = first_difference(history.events, list(self.events))
+        # If the stored history was cut short, the replay may go on beyond its end.
         if difference is not None and (history.finished or difference < len(history.events)):
             why = "one of its files was changed after it was stored" if model == SAME else SINCE[model]
             raise InputError(

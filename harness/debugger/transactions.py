@@ -1,4 +1,9 @@
-"""The transactions of a cluster at one moment, for `show` and `kafka-transactions`."""
+"""The transactions of a cluster at one moment, for `show` and `kafka-transactions`.
+
+These are commands of the debugger, which has stopped a simulated cluster at some time. This module reads the memory of
+its brokers: the state of each transactional id at its coordinator, and a partition's open and aborted transactions at
+its leader. A deposed coordinator may still hold an id, so one id can appear twice.
+"""
 
 from typing import NamedTuple
 
@@ -57,7 +62,8 @@ def print_open_transactions(printer: Printer, state: ClusterState, name: str) ->
     replica = None if broker is None else broker.replica_manager.partitions.get(name)
     if replica is None or not (replica.log.transactions.open or replica.log.transactions.ended):
         return
-    index, ids = replica.log.transactions, {one.value.producer_id: one for one in coordinated(state)}
+    index = replica.log.transactions
+    ids = {one.value.producer_id: one for one in coordinated(state)}  # the newest coordinator wins
     aborted = ", ".join(f"{one.first_offset} to {one.marker_offset}" for one in index.aborted[-_MOST_ABORTED:])
     printer.line(
         f"  last stable offset {replica.last_stable_offset}"

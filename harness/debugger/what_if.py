@@ -2,6 +2,9 @@
 
 A changed setting applies wherever the cluster reads it from then on. A value that a process read at startup, such as
 some timeouts, stays in effect until that process restarts.
+
+This is the debugger's command `what-if`. It restores a copy of the simulation from a checkpoint, changes it, runs it to
+its end, and checks the new history. The stored run stays as it is.
 """
 
 from collections.abc import Sequence
@@ -51,6 +54,7 @@ def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: Pro
         )
     spec = replace(run.spec, properties={**run.spec.properties, name: value})
     config, copy = config_of(spec), _copy(run, time_us)
+    # The nodes hold references to these frozen objects, so change them in place.
     for old, new in ((copy.cluster.config, config.kafka), (copy.cluster.clients[0].config, config.client)):
         for each in fields(old):
             object.__setattr__(old, each.name, getattr(new, each.name))
@@ -75,4 +79,5 @@ def _run_to_end(run: StoredRun, time_us: int, copy: Execution, header: Header, w
 def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:
     """Return the first events that differ, ignoring fault events."""
     pairs = zip_longest(*([event for event in events if event.type != FAULT] for events in (stored, now)))
+    # An event is a tuple that begins with its index. That is not compared, because a missing fault shifts it.
     return next(((one, other) for one, other in pairs if not one or not other or one[1:] != other[1:]), (None, None))

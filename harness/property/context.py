@@ -1,4 +1,12 @@
-"""The state that the pytest plugin shares with code that no fixture can reach, such as a state machine."""
+"""The state that the pytest plugin shares with code that no fixture can reach, such as a state machine.
+
+There is one `context` for each process. The plugin's hooks write the options and the running test into it. Clusters and
+runs register themselves there, so that the hooks can fail a test that would otherwise pass without evidence:
+
+- `unread`, `clusters`: the test has made a run or a cluster, and never looked at its verdict.
+- `examples`: too few examples of a Hypothesis test have exercised a *subject*, such as "faults" or "operations". An
+  example that has not, for instance because its list of faults was empty, is *set aside*.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Hashable
@@ -28,6 +36,7 @@ class Desirable:
 class Examples:
     """What the examples of a Hypothesis test have done for one subject.
 
+    series: counts those that tested it and those that were set aside, and decides whether that is enough.
     reasons: why some were set aside.
     """
 

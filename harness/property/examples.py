@@ -6,6 +6,10 @@ must not fail a correct system. A test in which every example is like that must 
 With the pytest plugin, the examples of a test are one `Series` for each subject, and the test fails after the last
 example if too many were set aside. Without it, an example that tests nothing is rejected, and Hypothesis fails the test
 if it finds no other.
+
+A *subject* is any key for something that the test must exercise, such as "faults". For each example, a fixture calls
+`note_tested(subject)` or `defer(subject, why)`. The subject's `Series` counts the first as VALID (`tested`) and the
+second as UNKNOWN; `runs` is their sum. The counts are kept in `context`, the plugin's state.
 """
 
 import warnings

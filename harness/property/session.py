@@ -1,4 +1,9 @@
-"""What the valid runs of a whole pytest session have shown. The plugin prints it once, if all tests pass."""
+"""What the valid runs of a whole pytest session have shown. The plugin prints it once, if all tests pass.
+
+Each run of a cluster fixture ends with a verdict and with claims. A claim is something that the run was to show, such
+as that no acknowledged record is lost, with counts of its checks. This class adds them up. Under pytest-xdist, each
+worker sends its sum to the main process as JSON.
+"""
 
 from collections.abc import Mapping, Sequence
 from io import StringIO
@@ -28,6 +33,7 @@ class SessionSummary:
         if verdict == VALID:
             self.valid += 1
             self._faults += guarantees.faults_in(claims)
+            # Keep the guarantees of the user's program, or those of the cluster if the run had no program.
             self._claims.add(guarantees.leading(claims))
         else:
             self.others += 1

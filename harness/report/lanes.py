@@ -47,8 +47,10 @@ def node_lanes(past: Past) -> list[dict[str, Any]]:
 
 
 def _role(node: Node) -> tuple[str, int] | None:
+    """Return a node's role and epoch: in its Raft quorum or ensemble, or else towards the ZooKeeper-mode controller."""
     if node.quorum is not None:
         return _ROLES.get(node.quorum.state, "follows"), node.quorum_epoch
+    # `claim` is set while the broker acts as the controller.
     return None if node.controller_epoch is None else ("leads" if node.claim else "follows", node.controller_epoch)
 
 
@@ -85,6 +87,7 @@ def partition_lanes(past: Past) -> list[dict[str, Any]]:
 def _partition_lane(past: Past, key: str) -> dict[str, Any]:
     brokers: dict[int, None] = {}
     isrs = []
+    # A simulated leader reports `LeaderStart` itself. Real brokers are polled, which gives `LeaderSeen`.
     for event, replicas in past.replicas(key).changes():
         if isinstance(event, ev.LeaderSeen) and not any(replica.start is event for replica in replicas.values()):
             continue  # a report with an old epoch

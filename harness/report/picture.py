@@ -1,6 +1,13 @@
 """Turns a history into the JSON data that the page draws. The data refers to events by their position.
 
 The history may be complete or truncated. If it has no observations, only the client operations are shown.
+
+The page is the HTML report of a run, and its data is the *picture*. It is a timeline with a *lane* (a row) for each
+node, partition and client, and with arrows for messages. Each violation has the *steps* that led to it, and *panels*:
+tables of the state at those steps. An observation is an event in which a server reports its own state.
+
+A long history is drawn with only some of its events. So an event's *position* in that list may differ from its `index`
+in the whole history.
 """
 
 from collections.abc import Sequence
@@ -20,6 +27,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import OBSERVATIONS
 
 _MAX_VIOLATIONS = 20
+#: The fields that the page takes as they are. The last three are about reruns with one change, such as a fault less.
 _COPIED = ("rule", "time_us", "node", "key", "events", "experiments", "untried", "parting")
 _OUTAGE_WORDS = {
     CONTROLLER: "no active controller",
@@ -78,6 +86,7 @@ def explained_violations(
     shown: list[dict[str, Any]] = []
     for violation in violations[:_MAX_VIOLATIONS]:
         steps = violation["steps"] if "steps" in violation else [one.to_data() for one in causes.steps(violation)]
+        # The subject has the nodes and partitions that the violation is about.
         subject, rule = causes.subject(violation), find_rule(violation["rule"], violation.get("checker"))
         indexes = {index for step in steps for index in step["events"]}
         keys = {event.key for event in events if event.index in indexes}.union(shown_partitions(causes.past, subject))
@@ -87,6 +96,7 @@ def explained_violations(
                 "message": plain_message(violation.get("message", "")),
                 "steps": steps,
                 "means": None if rule is None else rule.statement.replace("`", ""),
+                # A violation without steps gets panels only if it is the first.
                 "panels": panels(causes.past, subject, steps) if steps or not shown else [],
                 "partitions": [one for one in subject.partitions if one in keys],
                 "nodes": sorted(subject.nodes),

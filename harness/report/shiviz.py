@@ -2,6 +2,10 @@
 
 The file's first line is the regular expression with which ShiViz parses the rest. Produced and replicated records are
 left out, because ShiViz draws every event.
+
+A history has no vector clocks, so they are computed here. The data of the HTML report (the picture) has `arrows`: for
+each message, the positions of the event that sent it and of the event that received it. An event's clock is the maximum
+of its node's last clock and those of its senders, plus one tick of its own node.
 """
 
 import json
@@ -26,7 +30,7 @@ def write_shiviz(run: CheckedRun, file: IO[str]) -> None:
     for sender, receiver in picture["arrows"]:
         senders.setdefault(receiver, []).append(sender)
     clocks: dict[str, dict[str, int]] = {}
-    after: dict[int, dict[str, int]] = {}
+    clock_at_position: dict[int, dict[str, int]] = {}
     lines = [_EXPRESSION, ""]
     for position, event in enumerate(run.events):
         name = names.get(event.node)
@@ -34,10 +38,10 @@ def write_shiviz(run: CheckedRun, file: IO[str]) -> None:
             continue
         clock = dict(clocks.get(name, {}))
         for sender in senders.get(position, ()):
-            for host, ticks in after.get(sender, {}).items():
+            for host, ticks in clock_at_position.get(sender, {}).items():
                 clock[host] = max(clock.get(host, 0), ticks)
         clock[name] = clock.get(name, 0) + 1
-        clocks[name] = after[position] = clock
+        clocks[name] = clock_at_position[position] = clock
         with malformed_events_reported(run):
             words = " ".join(event_sentence(event, past).split())
         lines += [f"{name} {json.dumps(clock)}", f"{seconds(event.time_us)} {words} ({event.f}, #{event.index})"]

@@ -152,6 +152,7 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
 
 
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
+    """Yield all events; then those that are not routine; then ever fewer around the first violation."""
     yield run.events
     violations = run.results.get("violations", [])
     holders = [holder for violation in violations for holder in (violation, *violation.get("steps", ()))]

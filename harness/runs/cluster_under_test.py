@@ -89,15 +89,15 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         config, spec.profile, spec.properties, spec.sources, spec.topic_config, given_producer_properties(spec)
     )
     given = {**spec.properties, **spec.zookeeper_properties, **spec.consumer_properties, **spec.producer_properties}
+    # `sources` says where each setting is from: a file, an option, or the seed's random choice (GENERATED).
     drawn = [f"{name}={value}" for name, value in given.items() if spec.sources.get(name) == GENERATED]
-    is_own = spec.profile in (AS_CONFIGURED, SHORTENED) or len(spec.sources) > len(drawn) or bool(spec.topic_config)
-    if drawn or spec.draws_cluster:
-        drawn.insert(
-            0,
-            f"{BROKERS_WORDS}, and some timeouts and features"
-            if spec.draws_cluster
-            else f"{spec.shape.brokers} brokers",
-        )
+    is_from_files = spec.profile in (AS_CONFIGURED, SHORTENED)
+    has_users_settings = len(spec.sources) > len(drawn)
+    is_own = is_from_files or has_users_settings or bool(spec.topic_config)
+    if spec.draws_cluster:  # a campaign, in which each seed has yet to choose its cluster
+        drawn.insert(0, f"{BROKERS_WORDS}, and some timeouts and features")
+    elif drawn:
+        drawn.insert(0, f"{spec.shape.brokers} brokers")
     nodes = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     return ClusterUnderTest(
         mode=spec.mode,
@@ -119,6 +119,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
 
 
 def _by_source(settings: Iterable[Setting]) -> list[str]:
+    """Return a line for each source: the user's files and options first, then Kafka's defaults, then our producers."""
     groups: dict[str, list[str]] = {}
     places = {KAFKA_DEFAULT_ORIGIN: 1, OWN_PRODUCERS: 2}
     for setting in sorted(settings, key=lambda setting: places.get(setting.source, 0)):

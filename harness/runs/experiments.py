@@ -75,12 +75,14 @@ class Experiment(NamedTuple):
 
 def variations(spec: RunSpec, past: Past, until_us: int) -> Iterator[Variation]:
     """Yield the changes of what happens up to `until_us`, the most informative first."""
+    # `past.faults` are the events of the injected faults. Their field `fault` is the index in the schedule.
     injected = {fault.fault: fault for fault in past.faults if fault.time_us <= until_us and fault.fault is not None}
     for index, fault in injected.items():
         yield Variation(f"without {_fault_name(fault, past)}", spec, index)
     workload = spec.workload or []
     kinds: dict[str, list[dict[str, Any]]] = {}
     for operation in workload:
+        # Every run needs its topics, and the operations of the recovery period, which have the field `quiet`.
         if operation["at_us"] <= until_us and operation["f"] != "create-topic" and "quiet" not in operation:
             kinds.setdefault(operation["f"], []).append(operation)
     for name, operations in sorted(kinds.items(), key=lambda kind: len(kind[1])):
@@ -91,6 +93,7 @@ def variations(spec: RunSpec, past: Past, until_us: int) -> Iterator[Variation]:
     for index, fault in reversed(injected.items()):
         faults = list(spec.faults or ())
         shift_us = max(_MIN_SHIFT_US, faults[index].get("duration_us", 0))
+        # Only a fault with a fixed time is moved, and only within the fault period.
         if faults[index].get("at_us", spec.duration_us) + shift_us < spec.duration_us:
             faults[index] = {**faults[index], "at_us": faults[index]["at_us"] + shift_us}
             words = f"with {_fault_name(fault, past)} moved {rounded_duration(shift_us)} later"

@@ -41,6 +41,7 @@ def explanation(
 ) -> dict[str, Any]:
     """Return the fields of a violation in `results.json` that explain it."""
     passing = [PassingRun(one.variation.words, one.events) for one in experiments if one.outcome == PASSES]
+    # By the index of each fault that was left out: whether the violation then disappeared.
     needed = {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
     return {
         **step_fields(causes.steps(violation, passing, needed)),
@@ -52,7 +53,8 @@ def explanation(
 
 def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
     """Replay the run up to a time, or until that has used most of the budget. Return None if the replay differs."""
-    execution, share = Execution(result.spec), Budget(budget.left * 3 // 4)
+    execution = Execution(result.spec)
+    share = Budget(budget.left * 3 // 4)  # what the replay does not use is given back below
     trace = Trace.of(execution)
     budget.left -= share.left
     try:

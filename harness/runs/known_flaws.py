@@ -2,6 +2,10 @@
 
 Checkers see only that the flaw's preconditions are in the history. The model has one flaw without `--bug`: KAFKA-17754.
 A new producer epoch for each transaction repairs it, and leaves the brokers with their protocol and their other bugs.
+
+A flaw is a defect that real Kafka has, and that the simulated Kafka (the model) therefore has too. In this one, a late
+EndTxn ends the producer's next transaction. A checker that suspects it puts a sentence into the violation's `flaw` and
+into its message. If the repaired run still fails, that sentence could hide another bug, so it is removed.
 """
 
 from collections.abc import Callable, Sequence

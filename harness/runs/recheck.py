@@ -1,4 +1,8 @@
-"""Check a stored history again. Nothing is simulated: the checkers see only the file."""
+"""Check a stored history again. Nothing is simulated: the checkers see only the file.
+
+This is `fencepost check RUN_DIR`. A file with events missing could pass every checker. So each sign of damage becomes a
+*gap*: a reason why the verdict is `unknown` even without a violation.
+"""
 
 from pathlib import Path
 from typing import Any
@@ -39,6 +43,8 @@ def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = N
 def _gaps(history: History) -> list[str]:
     """Return the signs that the file is not the complete history of a run."""
     events, gaps = history.events, []
+    # Fencepost's own histories name the profile of a simulation or the target of a real run. Only they must end with
+    # the event "quiet-end", and have consecutive indexes.
     is_recorded = history.header.profile is not None or history.header.target is not None
     if not history.finished:
         gaps.append("the history is unfinished: it has no end line")

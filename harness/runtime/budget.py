@@ -1,4 +1,8 @@
-"""Limits on the wall-clock time and memory for reading and checking a history."""
+"""Limits on the wall-clock time and memory for reading and checking a history.
+
+The search for a linearization can take exponential time and memory. So a checker calls `spend` now and then, with the
+number of search states (configurations) that it has visited since, or 0. `Exhausted` makes the verdict `unknown`.
+"""
 
 import os
 import time

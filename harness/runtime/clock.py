@@ -1,4 +1,9 @@
-"""The clock by which a cluster with real sockets, and the threads around it, tell the time and wait."""
+"""The clock by which a cluster with real sockets, and the threads around it, tell the time and wait.
+
+When a user's program talks to the simulated cluster over TCP, both must agree on the time. All waiting on Fencepost's
+side goes through a `Clock`. This one is plain real time. With `--skip-waits`, a subclass jumps ahead whenever the
+programs and the cluster all sleep. The methods that do nothing here are the hooks which that subclass needs.
+"""
 
 import contextlib
 import selectors

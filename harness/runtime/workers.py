@@ -50,7 +50,9 @@ class Workers(Generic[Item, Result]):
         if self._pool is None:
             yield from map(self._task, items)
             return
-        source, under_way, done = iter(items), deque[int](), dict[int, Result | None]()
+        source = iter(items)
+        under_way = deque[int]()  # the numbers of the started items, in order
+        done: dict[int, Result | None] = {}  # the results that wait for their turn, by number
         try:
             while True:
                 while len(under_way) < self._pool.capacity and (item := next(source, None)) is not None:
@@ -75,6 +77,7 @@ class Workers(Generic[Item, Result]):
         return {outcome.item[0]: None if outcome.value is None else outcome.value[1]}
 
     def _items(self) -> Iterator[tuple[int, Item] | NotYet]:
+        """Feed the pool for ever. `NotYet` tells it that no item is ready, so that it keeps its idle workers."""
         while True:
             yield self._waiting.popleft() if self._waiting else NotYet()
 

@@ -5,6 +5,10 @@ ended comes back as an `Ending`, and its changes to the test's objects are copie
 assertion makes the run INVALID. One that was never reached makes it UNKNOWN.
 
 Under Hypothesis, an example that tested nothing by chance is set aside with `defer`. The test fails if too many are.
+
+The marker's arguments give a `Deployment`: the cluster, its topics and what to check. A `Plan` performs a `Run`, which
+is a seed with faults, on a cluster that its `time` makes. That cluster's `course` collects what goes into the verdict
+beside the history: failures, notes, and gaps, which are the reasons for UNKNOWN.
 """
 
 import inspect
@@ -46,6 +50,7 @@ from fencepost.harness.virtual.supervisor import Launcher
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
 
+#: The keys under which examples are counted as tested or as set aside.
 _RUNS, _RECORDS = "the runs of virtual_cluster", "the records of a topic"
 _NONE_INJECTED = "the application reached no step at which a generated fault begins"
 _HASHING = (
@@ -57,7 +62,7 @@ _NOT_FAILURES = ("UnsatisfiedAssumption", "Skipped", "XFailed")
 
 
 class _TestCluster(VirtualCluster):
-    """The coroutine's assertions count like `--verify`."""
+    """A cluster whose verdict also depends on how the coroutine has ended."""
 
     @property
     def endings(self) -> dict[int, Ending]:
@@ -74,6 +79,7 @@ class _TestCluster(VirtualCluster):
         super().stop(watch)
         for ending in self.endings.values():
             if ending.is_assertion:
+                # Report it like a `--verify` command that has exited with 1.
                 self.course.verification = Verification(1, [], is_assertion=True)
             elif ending.is_unhandled:
                 self.note_failures([f"nothing handled the {ending.error[0]} of a task, a callback or a thread"])
@@ -181,7 +187,10 @@ class CoroutineCluster:
         with _of_the_marker():
             deployment, own_seed = deployment_of(self._options)
         deployment = _for_coroutine(deployment, until_caught_up, restarts)
+        # --fencepost-seed overrides the argument, and that overrides the marker.
         seed = next(one for one in (context.seed, seed, own_seed) if one is not None)
+        # The simulator needs the real `time.time` and the like. So the test's mocks are lifted for it, and handed to
+        # the coroutine. `untraced` turns off Hypothesis' line tracing, which is slow.
         patches = find_patches(self._originals)
         with untraced(), lifted(patches):
             shared = SharedObjects(application)
@@ -193,6 +202,7 @@ class CoroutineCluster:
         run = Run("test", seed, [one.to_data() if isinstance(one, Fault) else one for one in given], is_quiet=True)
         run = run._replace(baseline=self._options.get("baseline"))
         if run.faults:
+            # That strategy fails a test which never uses its faults.
             note_tested(application_faults)
         try:
             with untraced(), lifted(patches), shared:
@@ -225,6 +235,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     cluster, notes = time.cluster, [_HASHING] if sys.flags.hash_randomization else []
     endings = cluster.endings
     for ending in endings.values():
+        # After an exception, `value` is the exception and `error` has the names of its classes.
         if ending.value is not None and not set(ending.error).isdisjoint(_NOT_FAILURES):
             raise ending.value
     if any(ending.error for ending in endings.values()) or not _passes(run, result):
@@ -241,6 +252,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
 
 def _passes(run: Run, result: ApplicationResult) -> bool:
     """An example is set aside if no generated fault has begun, or a consumer got nothing. Too many fail the test."""
+    # Generated faults have `draws`, the number of their random stream.
     is_generated = bool(run.faults) and all(isinstance(one, dict) and "draws" in one for one in run.faults)
     has_no_fault = is_generated and not injected_faults(result.events)
     by_chance = [GapKind.NOTHING_RECEIVED, *([GapKind.NO_FAULT, GapKind.FAULT_MISSED] if has_no_fault else [])]

@@ -1,4 +1,11 @@
-"""Turns the arguments of the markers `live_cluster` and `virtual_cluster` into a deployment."""
+"""Turns the arguments of the markers `live_cluster` and `virtual_cluster` into a deployment.
+
+These pytest markers configure the fixtures that run the user's own Kafka clients against a simulated cluster. A
+`Deployment` is the validated description of such a test: the cluster, its topics, the programs and what to check.
+
+Example: `@pytest.mark.live_cluster(config="fencepost.toml", brokers=5)` takes the file that `fencepost exec` reads, and
+overrides its number of brokers. `context` has pytest's options and the running test (`item`).
+"""
 
 import inspect
 from collections.abc import Mapping
@@ -36,8 +43,9 @@ def _found(config: object) -> Path:
 
 
 def _arguments_in(file: ConfigFile) -> dict[str, Any]:
+    """Return the file's settings as a marker's arguments. Refuse or warn of those that only the command has."""
     brokers = file.settings.get("server-properties", [])
-    if brokers[1:] or file.settings.keys() & {"cluster-file", "env-file"}:
+    if len(brokers) > 1 or file.settings.keys() & {"cluster-file", "env-file"}:
         raise InputError(f"{file.path}: a fixture reads only one file about the cluster; give it as server-properties")
     if unused := sorted(file.settings.keys() & {"schedule", "runs", "time-limit"}):
         warn_of([f"{file.path.name}: {unused[0]} is only for `fencepost exec`; a test has the faults that it injects"])

@@ -124,9 +124,11 @@ class ClusterRun:
     def _passes(self) -> bool:
         """Return whether the run is valid or is set aside, and count what it has tested."""
         result = self.result
+        # A gap is a reason why a run without violations is UNKNOWN. These kinds may be bad luck in one example.
         by_chance = [GapKind.IDLE_WORKLOAD, *([GapKind.NO_FAULT] if self._is_generated else [])]
         is_set_aside = currently_in_test_context() and not self.rules and is_by_chance(result.gaps, by_chance)
         if result.verdict != VALID and not is_set_aside:
+            # The test fails for this run, so it must not also be blamed for testing nothing.
             self._count(_FAULTS, None)
             self._count(_OPERATIONS, None)
             return False
@@ -134,7 +136,7 @@ class ClusterRun:
             self._count(_FAULTS, None)
         elif self.expects_faults or result.spec.faults:
             self._count(_FAULTS, NO_FAULT_INJECTED.message if result.spec.faults else _EMPTY)
-        if result.header.asked_operations:
+        if result.header.asked_operations:  # hand-written ones, which must achieve something
             idle = [gap.message for gap in result.gaps if gap.kind == GapKind.IDLE_WORKLOAD]
             self._count(_OPERATIONS, idle[0] if idle else None)
         return True
@@ -163,13 +165,14 @@ class ClusterRun:
             *(
                 Note.of(NoteKind.FAULT_SKIPPED, skip["kind"], f"skipped: {skip_line(skip)}")
                 for skip in skipped
-                if "asked" in faults[skip["fault"]]
+                if "asked" in faults[skip["fault"]]  # hand-written
             ),
             *expected_losses(excuse.reason for one in result.results for excuse in one.excused),
         ]
 
     @property
     def _is_generated(self) -> bool:
+        """Whether no fault is hand-written. A generated one has `draws`, the number of its random stream."""
         return all("draws" in fault for fault in self.result.spec.faults or ())
 
     def kept(self) -> str:
@@ -264,6 +267,7 @@ class ClusterUnderTest:
             spec = replace(spec, workload_kind=workload)
         elif workload is not None:
             spec = replace(spec, workload=read_written(workload, _test_name(), spec.shape.clients))
+        # `framed` adds the creation of the topics, and the final writes and reads.
         framing = None if spec.workload is None else framed(spec.workload, spec)
         check_written(spec, _test_name())
         if framing is not None:

@@ -25,7 +25,7 @@ def read_faults(faults: Faults, mode: str, where: str) -> list[dict[str, Any]]:
     Raises InputError for a fault that cannot be read.
     """
     if isinstance(faults, Mapping) and isinstance(faults.get("faults"), list):
-        mode_for(dict(faults), mode, where)
+        mode_for(dict(faults), mode, where)  # raises InputError if the file is for another mode
         faults = faults["faults"]
     if isinstance(faults, Mapping | str) or not isinstance(faults, Iterable):
         raise InputError(f"{where}: faults must be a list, such as [Fault(...)], not {faults!r:.60}")
@@ -43,8 +43,10 @@ def check_written(spec: RunSpec, where: str) -> None:
 
 
 def _plain(place: int, fault: Any) -> Any:
+    """Return the fault at this place of the list as a dict. Other values are left for the reader to refuse."""
     if not isinstance(fault, Fault):
         return dict(fault) if isinstance(fault, Mapping) else fault
+    # A test may build a `Fault` by hand from a target or a trigger that a strategy drew. It then counts as generated.
     has_generated_part = (
         isinstance(fault.target, GeneratedTarget)
         or isinstance(fault.other, GeneratedTarget)

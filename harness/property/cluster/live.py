@@ -31,12 +31,15 @@ class LiveCluster(live_cluster.LiveCluster):
     def _check_at_teardown(self) -> str | None:
         why = self._why_failed()
         if self.last_result is not None:
+            # Count it for the summary that pytest prints at the end of the session.
             note_run(self.last_result.verdict, self.last_result.run.claims)
         return why
 
     def _why_failed(self) -> str | None:
         """Return the message with which the test must fail, or None."""
         if not self.has_unchecked_faults:
+            # Either the test has read the verdict (`last_result`), or there was nothing to check. In the second case it
+            # still fails if it asked for the records of a topic that never existed.
             return next(iter(self.unknown_topics), None) if self.last_result is None else None
         try:
             self.assert_valid()
@@ -47,18 +50,21 @@ class LiveCluster(live_cluster.LiveCluster):
 
 
 class MarkedCluster(LiveCluster, live_cluster.DeployedCluster):
-    """The cluster of the fixture `live_cluster`."""
+    """The cluster of the fixture `live_cluster`. It is built from a ready `Deployment` instead of from arguments."""
 
 
 @contextmanager
 def marked_cluster(options: Mapping[str, Any]) -> Iterator[LiveCluster]:
     """Yield the running cluster of a marker, after the setup of its file. Raises InputError."""
-    (deployment, seed), directory = deployment_of(options), options.get("directory")
+    deployment, seed = deployment_of(options)  # the cluster, its topics, and the settings of fencepost.toml, if any
+    directory = options.get("directory")
     with ExitStack() as stack:
         if deployment.file is not None and directory is None:
+            # The commands of that file need a directory for their own files.
             directory = stack.enter_context(run_directory())
-        seed = seed if context.seed is None else context.seed
+        seed = seed if context.seed is None else context.seed  # --fencepost-seed
         cluster = stack.enter_context(MarkedCluster(deployment, seed, options.get("baseline"), directory))
+        # The file may have a setup command, and feeds, which write input to topics.
         if (deployment.setup or deployment.feeds) and not set_up(cluster, STDOUT, NO_PROGRESS):
             raise InputError(cluster.course.failures[0])
         yield cluster

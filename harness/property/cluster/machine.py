@@ -126,9 +126,11 @@ class ClusterMachine(RuleBasedStateMachine):
         self._execution: Execution | None = None
         #: The cluster is not healed before the last fault has begun.
         self._last_fault_us = 0
+        # The test fails with this message unless `teardown` cancels it with `note_tested`.
         expect(name, f"{name}.teardown() does not call super().teardown(), which checks the run")
         self._is_checked = False
         if not currently_in_test_context():
+            # A test drives the machine by hand, so the pytest plugin checks it when the test ends.
             context.watch(OpenedCluster(self._why_failed))
 
     def _settings(self) -> dict[str, Any]:
@@ -167,6 +169,7 @@ class ClusterMachine(RuleBasedStateMachine):
             count=count,
             acks=acks,
             idempotent=idempotent and acks not in (0, 1),
+            # An "asked" write must succeed, so a misspelt partition does not go unnoticed. Others may fail.
             asked=partition not in partition_names(self.topics),
         )
 
@@ -189,12 +192,14 @@ class ClusterMachine(RuleBasedStateMachine):
         """
         where = type(self).__name__
         (data,) = read_faults([fault], self.mode, where)
+        # A target that refers to an earlier fault cannot be validated alone.
         if data.get("target", {}).get("role") != "previous":
             check_written(replace(self._base, duration_us=_FAR_US, faults=[data]), where)
         timed = later(fault_from_data(data, where), self._now_us)
         self._last_fault_us = max(self._last_fault_us, timed.begin_us)
         step = timed.to_data()
         if "draws" in data or currently_in_test_context():
+            # Mark it as generated, so that it may be skipped: no `asked`, and a random stream's number in `draws`.
             step = {name: value for name, value in step.items() if name != "asked"} | {"draws": len(self._faults)}
         self._step(self._faults, step)
 

@@ -2,6 +2,9 @@
 
 The coroutine runs in a fork. Before it, the inventory lists the objects that the test can reach. After it, the fork's
 changes are applied to them. Those to the application's own modules are undone when the test or its example ends.
+
+This serves the fixture `virtual_cluster`. Example: the coroutine appends to a list of the test, and the test then
+asserts on that list. Without this module, the list would change only in the fork.
 """
 
 import sys
@@ -35,7 +38,9 @@ class SharedObjects:
         caplog = None if context.item is None else context.item.stash.get(caplog_handler_key, None)
         self.inventory = Inventory(application, fixtures, caplog)
         self._has_capsys = pytest.CaptureFixture in map(type, fixtures.values())
+        #: What the run collects from the fork, including its `changes`. None until `follow` is called.
         self._observed: Observed | None = None
+        #: What the fork has printed, by file descriptor.
         self._output = {1: bytearray(), 2: bytearray()}
 
     def follow(self, observed: Observed) -> None:
@@ -43,6 +48,7 @@ class SharedObjects:
         if self._observed is None:
             self._observed = observed
             if self._has_capsys or _is_redirected(sys.stdout) or _is_redirected(sys.stderr):
+                # The test captures output in objects of this process, so collect it, and write it there at the end.
                 observed.output = self._output
 
     def __enter__(self) -> None:
@@ -57,6 +63,7 @@ class SharedObjects:
         for stream, data in zip((sys.stdout, sys.stderr), self._output.values(), strict=True):
             if data:
                 stream.write(data.decode(errors="replace"))
+        # Some changed objects are of no use to another run as they are, and are reset before it.
         _before_run.extend(outcome.undo_before_run)
         steps: _Steps = [*outcome.undo_after_test, partial(_undo, _before_run)]
         if currently_in_test_context():

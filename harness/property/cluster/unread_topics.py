@@ -1,4 +1,12 @@
-"""Finds the topics from which a test's consumer got nothing. An `assert` about their records cannot have run."""
+"""Finds the topics from which a test's consumer got nothing. An `assert` about their records cannot have run.
+
+Example: a test has `async for record in consumer: assert ...`, but the consumer starts at the end of the log. The test
+would pass without checking anything. The fixture `virtual_cluster` turns each `gap` from here into the verdict UNKNOWN.
+
+The input is the run's history, in which the simulated brokers record the clients' requests. `AppFetch` is a fetch that
+returned records, and `AppWait` one that found none; their `key` is the partition. Fencepost's own client, which writes
+a test's input, has `OWN_CLIENT_ID`.
+"""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -15,7 +23,7 @@ from fencepost.histories.vocabulary import (
     AppWait,
 )
 
-_SO = "so no assertion about a record was run"
+_CONSEQUENCE = "so no assertion about a record was run"
 
 
 class Unread(NamedTuple):
@@ -30,7 +38,7 @@ class Unread(NamedTuple):
 
 
 def unread_topics(events: Sequence[Event]) -> Unread:
-    """An empty topic is only noted, if the application has got records from another."""
+    """Return a gap for each wanted topic that gave no record; only a note if it was empty and another was read."""
     requests = [one for one in events if isinstance(one, AppRequest) and one.client_id != OWN_CLIENT_ID]
     read = {topic_of(one.key) for one in requests if isinstance(one, AppFetch)}
     written = {topic_of(one.key) for one in events if isinstance(one, AppProduce) and one.type == OK}
@@ -38,17 +46,21 @@ def unread_topics(events: Sequence[Event]) -> Unread:
     for topic in sorted({topic for one in requests for topic in _wanted(one)} - read):
         what = f"the application subscribed to {topic} but received"
         if topic in written:
-            unread.gaps.append(f"{what} none of its records, {_SO}; check auto_offset_reset, and wait for them")
+            unread.gaps.append(
+                f"{what} none of its records, {_CONSEQUENCE}; check auto_offset_reset, and wait for them"
+            )
         elif read:
             unread.notes.append(f"{what} nothing, because it stayed empty")
         else:
             unread.gaps.append(
-                f"{what} nothing, because it stayed empty, {_SO}; if it must stay empty, check .records() after `run`"
+                f"{what} nothing, because it stayed empty, {_CONSEQUENCE}; "
+                "if it must stay empty, check .records() after `run`"
             )
     return unread
 
 
 def _wanted(request: AppRequest) -> Sequence[str]:
+    """Return the topics that a request shows the consumer to want: by a subscription, an assignment or a fetch."""
     if isinstance(request, AppJoin):
         return request.topics
     if isinstance(request, AppAssignment):

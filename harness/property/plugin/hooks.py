@@ -76,7 +76,7 @@ def _refuse_ignored_settings(item: pytest.Item) -> None:
         if fixtures.is_outdated(item, marker):
             late = f"@pytest.mark.{marker} was added after {settings.FIXTURES[marker]} was set up, and has no effect"
             pytest.fail(f"{late}; put it on the test", pytrace=False)
-    if context.users or fixtures.may_request_by_name(item):
+    if context.users or fixtures.may_request_by_name(item):  # `users` has the state machines that read a marker
         settings.refuse_other_markers(item, {one: settings.FIXTURES[one] for one in used} | context.users)
     # Without `request`, neither the test nor its fixtures can have passed the marker's arguments on.
     elif not used and any(one.is_live and _is_used_by(item, one) for one in context.clusters):
@@ -99,7 +99,9 @@ def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]") -> Generator[None
     The clean-up steps, unread runs and clusters that appear during its setup are its own. Its finalizers hand them
     back, and the teardown of that test then deals with them.
     """
-    unread, earlier, clusters = context.unread, set(context.unread.words), list(context.clusters)
+    unread = context.unread
+    earlier = set(unread.words)  # the ids of the unread runs so far
+    clusters = list(context.clusters)
     steps = len(context.after_test)
     value = yield
     if fixturedef.scope == "function":
@@ -162,7 +164,7 @@ def _judge_ended_clusters(item: pytest.Item, is_last: bool) -> None:
     failures = []
     for opened in list(context.clusters):
         if not is_last and (opened.is_held or (opened.is_running is not None and opened.is_running())):
-            opened.is_excused = False
+            opened.is_excused = False  # its own test may have failed, but a later one can still read the verdict
             continue
         context.clusters.remove(opened)
         if not opened.is_excused and (why := opened.why_failed()) is not None:

@@ -1,4 +1,9 @@
-"""A strategy for the faults of an application. Each begins at one of its steps, such as its third acknowledgement."""
+"""A strategy for the faults of an application. Each begins at one of its steps, such as its third acknowledgement.
+
+A Hypothesis test passes them to the fixture `virtual_cluster`, which runs the user's coroutine against a simulated
+cluster. A fault at a fixed time would mostly miss such a short program. So each has a `Trigger`: the n-th time that the
+cluster sees a step. Its target is "here", the broker that sees the step, or "peer", the application's instance.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -44,6 +49,8 @@ def application_faults(
 
 
 def _numbered(faults: Sequence[Fault]) -> list[Fault]:
+    """Give each fault the number of its own random stream (`draws`), which also marks it as generated."""
+    # The test fails with this message if it generates faults and then does not use them.
     expect(application_faults, "the faults of application_faults were not given to virtual_cluster.run")
     return GeneratedFaults(replace(one, draws=place) for place, one in enumerate(faults))
 
@@ -52,5 +59,6 @@ def _fault(hit: tuple[str, str], step: str, count: int, duration_us: int) -> Fau
     kind, role = hit
     trigger = Trigger(APPLICATION + step, count, is_generated=True)
     if kind == "reset":
-        return Fault(kind, 0, None, trigger, {"role": role}, others="clients")
-    return Fault(kind, duration_us, None, trigger, {"role": role})
+        # It closes the broker's connections to clients, and has no duration.
+        return Fault(kind, 0, at_us=None, at_point=trigger, target={"role": role}, others="clients")
+    return Fault(kind, duration_us, at_us=None, at_point=trigger, target={"role": role})

@@ -3,7 +3,12 @@
 A fault shrinks to an earlier, shorter and milder one: a cut link is milder than a kill, and a fixed time is simpler
 than a failpoint. A schedule shrinks to fewer faults.
 
-A generated fault has `draws`, like the faults of the nemesis. That marks it as a fault that may be skipped.
+A `Fault` has a kind, a duration, a target such as {"role": "leader", "partition": "orders-0"}, and a start: a time, or
+a `Trigger`, which is the n-th hit of a failpoint in the simulated servers. The role "here" is the node that hit it.
+`KINDS` says of each kind whether it has a target, and which further fields it `needs`.
+
+A generated fault has `draws`, the number of its own random stream. That also marks it as a fault that may be skipped,
+for example if its target is down already.
 """
 
 from collections.abc import Iterator, Sequence
@@ -188,6 +193,7 @@ def _own_fields(kind: str, mode: str) -> list[dict[str, Any]]:
     quorum = "zookeepers" if mode == "zk" else "controllers"
     needs = KINDS[kind].needs
     values = [[quorum if value == "controllers" else value for value in FIELDS[name].examples] for name in needs]
+    # Reversed twice, so that the first field varies fastest.
     return [dict(zip(needs, reversed(chosen), strict=True)) for chosen in product(*reversed(values))]
 
 
@@ -202,6 +208,7 @@ def stories(
     """Generate one episode of the nemesis, general or hand-written: a few faults that belong together."""
     duration_us = read_duration(duration)
     timing = replace(_fault_timing(mode, duration_us), partitions=(*partition_names(tuple(topics)), _OFFSETS_PARTITION))
+    # This is the fault generator of `fencepost campaign`, with Hypothesis as its source of random numbers.
     swarm = Swarm.of_all(
         HypothesisRandomSource(draw), timing, (*registry.GENERAL, *registry.SEQUENCES), kinds_of(timing.side)
     )

@@ -1,7 +1,15 @@
-"""Strategies for workloads: the clients' operations, as the dicts that a spec stores.
+"""Hypothesis strategies for what the clients of a simulated Kafka cluster do in a user's test.
 
-An operation shrinks to an earlier one of a lower-numbered client, and a workload to fewer operations. `framed` adds
-what the checkers need: topic creation, late writes that must succeed, and the final reads.
+A workload is a list of operations, which the test passes to `cluster.run`. An operation is a dict such as `{"at_us":
+1010000, "client": 0, "f": "produce", "topic": "orders", ...}`: its start in virtual time, its client, its *function*
+`f`, and that function's fields. `key` names its object: a topic, a partition or a transactional id.
+
+The fields are not drawn one by one. `_variants` lists a few ready-made sets of fields for each function, the simplest
+first, and Hypothesis samples from that list. So an operation shrinks to a simpler and earlier one of a lower-numbered
+client, and a workload to fewer operations.
+
+`framed` then adds what the checkers need around any workload: the creation of its topics, writes after the faults that
+show whether the cluster has recovered, and final reads that show whether anything was lost.
 """
 
 from collections.abc import Iterable, Sequence
@@ -38,6 +46,7 @@ from fencepost.model.client.operation import READ_COMMITTED
 _AT_US = 10_000
 #: The maximum number of operations in a burst, and the time between them.
 _BURST, _BURST_GAP_US = 20, 20_000
+#: The maximum number of transactions in a burst.
 _TRANSACTION_BURST = 3
 #: The functions that can be generated, the simplest first.
 FUNCTIONS = (
@@ -57,7 +66,11 @@ USUAL = (*("produce",) * 15, *("poll",) * 4, *("commit-offsets",) * 3, *FUNCTION
 #: The mix of `transactions`. "transform" is a `txn` of a worker that copies the first topic to `OUTPUT`.
 TRANSACTIONAL = ("txn", "txn", "txn", "transform", "transform", "produce", "poll", "fetch-offsets")
 OUTPUT = "results"
-_PAUSE, _ENDS = ["pause", 200_000], ("commit", "abort", "commit", "crash")
+#: A step of a transaction: wait for 200 ms. Other steps are ["send", topic, partition], ["poll"], ["flush"],
+#: ["offsets"] to send the consumer's offsets, and ["lose-group", how] to drop out of the consumer group.
+_PAUSE = ["pause", 200_000]
+#: How a transaction ends. Half of them commit.
+_ENDS = ("commit", "abort", "commit", "crash")
 
 
 class ClientOperation(dict[str, Any]):
@@ -92,18 +105,25 @@ def operations(
 def operation_at(
     draw: st.DrawFn, at_us: int, clients: int, brokers: int, topics: Sequence[str], functions: Sequence[str]
 ) -> ClientOperation:
-    """Generate one operation at a given time. It always uses two draws; `faults.fault_at` explains why."""
+    """Generate one operation at a given time.
+
+    It always uses two draws, because Hypothesis shrinks by deleting only short runs of draws.
+    """
     check_topics(topics)
     f, fields = draw(st.sampled_from(_templates(tuple(functions), brokers, tuple(topics))))
     client = draw(st.integers(0, clients - 1))
     if f in ("poll", "commit-offsets", "subscribe") or (f == "txn" and "topics" in fields):
+        # It uses the client's consumer, whose group and group.instance.id follow from the client's number.
         fields = {**membership(client), **fields}
     if f == "txn":
+        # Each client has its own transactional id, unless the variant names a shared one.
         fields = {"key": f"{PREFIX}-{client}", **fields}
     elif f == "transform":
         f = "txn"
         fields = {"key": f"{PREFIX}-worker-{client}", **fields}
     if "asked" in KINDS[f].fields:
+        # A hand-written ("asked") operation must achieve something, or the run has tested too little. A generated one
+        # may fail, for example because it meets a fault.
         fields = {**fields, "asked": False}
     return ClientOperation(read_operation({"at_us": at_us, "client": client, "f": f, **fields}, "the strategy"))
 
@@ -117,6 +137,7 @@ def check_topics(topics: Sequence[str]) -> None:
 
 
 def _examples(f: str, field: str) -> tuple[Any, ...]:
+    """Return the declared sample values of an operation's field, such as (-1, 1, 0) for acks."""
     return KINDS[f].fields[field].examples
 
 
@@ -181,7 +202,9 @@ def framed(workload: Iterable[dict[str, Any]], spec: RunSpec) -> Operations:
                 f"operation {index} is due at {seconds(_time(operation))}, but the final reads begin at "
                 f"{seconds(times.final_us)}; begin it earlier, or give the cluster a longer duration"
             )
-    return framed_from(times.faults_us * 3 // 10, given, topics, spec)
+    # In the warm-up: after the brokers have registered, and before `faults_us`, when the fault period begins.
+    created_us = times.faults_us * 3 // 10
+    return framed_from(created_us, given, topics, spec)
 
 
 def framed_from(
@@ -194,11 +217,13 @@ def framed_from(
     before = topic_creations(topics, created_us, factor, spec.topic_config)
     clients = spec.shape.clients
     after = [*late_writes(topics, clients, times), *final_reads(topics, (), clients, times)]
-    owners = {each["key"]: each["client"] for each in workload if each["f"] == "txn"}
-    if owners:
+    client_of_transactional_id = {each["key"]: each["client"] for each in workload if each["f"] == "txn"}
+    if client_of_transactional_id:
+        # After the recovery, a new producer of each id commits once, which also ends a transaction left open. Then the
+        # topics are read at read_committed, and so are the offsets of the workers, which have an `output` topic.
         groups = list(dict.fromkeys(each["group"] for each in workload if "output" in each))
         at_us = max(services_us(times), *map(_time, workload))
-        for key, client in owners.items():
+        for key, client in client_of_transactional_id.items():
             after += service_transaction(key, client, at_us, topics[0], 0)
         after += committed_reads(tuple(topics), groups, clients, times.final_us)
     return sorted([*before, *workload, *after], key=_time)

@@ -1,4 +1,12 @@
-"""Strategies for the clients of a user's own system: `plans` and `interleavings`."""
+"""Strategies for the clients of a user's own system: `plans` and `interleavings`.
+
+A test gives either to `exercise`, which makes the calls and records a history for the linearizability checker. A plan
+is a list of rounds, and the calls of a round run in parallel threads.
+
+An interleaving runs in one thread, so it is reproducible. Each call is a generator that yields wherever another may
+run, and has a list of *turns*, one for each yield: 0 continues this call, and n switches to the n-th other call that
+can run. Example: [0, 0, 1] switches at the third yield.
+"""
 
 from collections.abc import Mapping
 from typing import Any

@@ -2,6 +2,8 @@
 
 Each step's time is relative to the previous step. So when Hypothesis deletes a step, the later steps keep their
 distances: a write just before a leader's crash stays just before it. Such examples shrink to the few steps that matter.
+
+A step is one fault, or a burst: one operation of a client, repeated in quick succession.
 """
 
 from collections.abc import Sequence
@@ -46,8 +48,14 @@ def faults_and_workloads(
     case = FaultsAndWorkload([], [])
     fault = fault_at(st.just(BEGIN_US), mode, duration_us, topics, kinds)
     burst = bursts(operation_at(BEGIN_US, clients, brokers, topics, functions))
-    kinds_of_step: tuple[st.SearchStrategy[Fault | list[ClientOperation]], ...] = (burst, fault)
-    steps = st.sampled_from(_BEGINNINGS).flatmap(lambda begins: st.tuples(st.just(begins[1]), kinds_of_step[begins[0]]))
+
+    def step_after(beginning: tuple[bool, int]) -> st.SearchStrategy[tuple[int, Fault | list[ClientOperation]]]:
+        is_fault, delay_us = beginning
+        action: st.SearchStrategy[Fault | list[ClientOperation]] = fault if is_fault else burst
+        return st.tuples(st.just(delay_us), action)
+
+    steps = st.sampled_from(_BEGINNINGS).flatmap(step_after)
+    # Every step is generated for BEGIN_US, when the cluster is up. The loop moves it to its place on the timeline.
     for pause_us, step in draw(st.lists(steps, max_size=max_size)):
         at_us += pause_us
         if at_us >= duration_us:

@@ -3,6 +3,10 @@
 `invoke` is a generator function, or an `async` function that awaits `pause()`. It yields wherever a real client would
 wait for a message or a lock. The plan alone decides which call continues. So a run is deterministic if the system uses
 no clock, no random numbers and no threads.
+
+The system is the user's own code under test, and `invoke` performs one call of one client on it. The result is a
+history for the linearizability checker, with turns as its unit of time. An outcome is `known` unless it is
+indeterminate, and `kept` if it belongs in that history.
 """
 
 from collections.abc import Generator, Iterator, Sequence
@@ -79,18 +83,18 @@ class _Task:
             if self.running is None:
                 made = system.invoke(*self.call)
                 if not isinstance(made, (GeneratorType, CoroutineType)):
-                    return CallOutcome(True, True, made)
+                    return CallOutcome(known=True, kept=True, result=made)
                 self.running = made
             _advance(self.running)
         except StopIteration as end:
-            return CallOutcome(True, True, end.value)
+            return CallOutcome(known=True, kept=True, result=end.value)
         except Exception as error:
             return outcome_of(system, error)
         self.yields += 1
         if self.yields < _MAX_TURNS:
             return None
         self.running.close()
-        return CallOutcome(False, True, why="it never returned")
+        return CallOutcome(known=False, kept=True, why="it never returned")
 
 
 def _advance(running: Any) -> None:

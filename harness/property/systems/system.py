@@ -12,6 +12,10 @@ An exception from a call means:
 - `Refused`: the call certainly had no effect. It is left out of the history.
 - `Unclear`, or a type in `System.unclear`: the call is indeterminate.
 - Any other: a bug in the adaptor or in the system. It is raised again.
+
+A linearizable history may still prove nothing, for example if every write was refused. Such a reason is a *gap* in the
+`Evidence`, and makes the verdict unknown. Under Hypothesis, `defer` sets that example aside and `note_tested` counts
+the others; the test fails if too few are left. `desire` only warns. A `crashed` operation is an indeterminate one.
 """
 
 from collections.abc import Sequence
@@ -289,10 +293,10 @@ class CallOutcome(NamedTuple):
 def outcome_of(system: System, error: Exception) -> CallOutcome:
     """Return the outcome of a call that raised this error. An unexpected error is raised again."""
     if isinstance(error, Refused):
-        return CallOutcome(True, False, why=str(error) or type(error).__name__)
+        return CallOutcome(known=True, kept=False, why=str(error) or type(error).__name__)
     if isinstance(error, (Unclear, *system.unclear)):
         return CallOutcome(
-            False, True, why=str(error) or type(error).__name__, reached=not isinstance(error, _NOT_REACHED)
+            known=False, kept=True, why=str(error) or type(error).__name__, reached=not isinstance(error, _NOT_REACHED)
         )
     raise error
 

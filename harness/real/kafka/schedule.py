@@ -1,4 +1,9 @@
-"""Random schedules for a real Kafka cluster, timed to fit its timeouts."""
+"""Random schedules for a real Kafka cluster, timed to fit its timeouts.
+
+A schedule is the list of a run's faults. The generator is shared with real ZooKeeper, and this module gives it Kafka's
+`FaultTiming`: the period in which faults begin, the timeouts from which their lengths are derived, the partitions whose
+replicas they can target, and the nodes that hold the metadata. The cluster rests between two groups of faults.
+"""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,9 @@
-"""Hosts on a system that forbids namespaces: loopback addresses, linked by `proxies`."""
+"""Hosts on a system that forbids namespaces: loopback addresses, linked by `proxies`.
+
+Each real server needs an address of its own, and normally gets it in its own network namespace. As a fallback, Linux
+routes all of 127.0.0.0/8 to this machine: node 3 gets 127.n.0.3, where n follows from the process id. Network faults
+are then injected by TCP proxies between the servers.
+"""
 
 import os
 from collections.abc import Iterator

@@ -2,6 +2,10 @@
 
 A subclass defines the nodes, their command lines (`command`), their roles, and what can be observed from outside
 (`poll_state`). `cannot` names the faults that real servers do not support; these are recorded as skipped.
+
+The nemesis, which injects the faults, calls the same methods on simulated and on real clusters. Here they become
+signals to processes, changes of network links, and changes of disks. A *host* is one node's address, folder and process
+on this machine. Its `preload` controls a library inside the server that shifts the clock and delays or fails writes.
 """
 
 import errno
@@ -128,6 +132,7 @@ class RealCluster:
         return []
 
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
+        """Return why the node's data must not be destroyed. A real node may always have the last copy."""
         return "it cannot be seen from outside whether other replicas have all committed data"
 
     def administer(self, operation: dict[str, Any]) -> None:
@@ -198,9 +203,11 @@ class RealCluster:
     # --- supported faults ---------------------------------------------------------------------------------------------
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
+        """Return why this kind of fault cannot be injected at this node, or None if it can."""
         if kind in self.UNSUPPORTED:
             return self.UNSUPPORTED[kind]
         if has_trait(kind, _NETWORK | Trait.FILLS_DISK) and self.sandbox.why_no_network is not None:
+            # Without namespaces no disk can be filled, and only the links between servers can fail, through proxies.
             by_proxies = self._links is not None and has_trait(kind, _NETWORK) and node_id not in self.client_ids
             return None if by_proxies else self.sandbox.why_no_network
         if has_trait(kind, _SLOW):
@@ -290,7 +297,15 @@ class RealCluster:
 
     def observe(self, f: str, node_id: int, value: Any = None, epochs: dict[str, int] | None = None) -> None:
         """Record an observation about a server (see `fencepost.histories.vocabulary`)."""
-        self.recorder.observe(0, f, node_id, None, {} if value is None else value, None, epochs)
+        self.recorder.observe(
+            time_us=0,  # the recorder sets the time
+            f=f,
+            node=node_id,
+            key=None,
+            value={} if value is None else value,
+            error=None,
+            epochs=epochs,
+        )
 
     def shut_down(self, node_id: int) -> None:
         with self._processes:

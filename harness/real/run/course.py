@@ -108,6 +108,8 @@ def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int
                     f"{schedule.source}: fault {index}: {name}: real servers do not report {trigger.point}; "
                     "give the fault a fixed time and duration"
                 )
+    # The schedule may be a stored run, with a seed and a duration. The duration is that of --duration, or else the
+    # file's own, unless it is a built-in example, or else it ends one second after the last fault.
     stored = schedule.data if is_spec(schedule.data) else {}
     own_us = (
         None if schedule.is_example else stored.get("duration_us") or own_duration_us(schedule.data, schedule.source)
@@ -157,6 +159,7 @@ def real_run(
                 finally:
                     watch.begin("cleaning up")
                     left += cluster.clean_up()
+            # A single run is valid only if it has injected each kind that --faults names.
             named = named_kinds(request.selection) if request.faults is None and not request.is_one_of_many else []
             header = target.header(cluster).updated(Header(excuses=request.excuses, named_faults=named))
             result = check_run(cluster, spec, header, watch)

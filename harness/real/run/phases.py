@@ -1,4 +1,9 @@
-"""What the clients saw in each phase of an upgrade."""
+"""What the clients saw in each phase of an upgrade.
+
+`fencepost real kafka --upgrade-to` upgrades a cluster under load and faults. An `UpgradePhase` event in the history
+marks the start of each phase, such as the restarts of the brokers. The counts from here are printed with the verdict,
+one line for each phase, and do not affect it.
+"""
 
 from collections import Counter
 from collections.abc import Sequence

@@ -26,10 +26,13 @@ _FEW_KINDS = 4
 
 
 def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...]:
-    """Return the selected kinds that the cluster supports, or all of them if they were named one by one.
+    """Return the kinds of fault to generate for `selection`, the value of --faults.
 
-    `hold` must be named, because no release of Kafka withstands late requests.
-    Raises FaultError for an unknown kind, and for `beyond` and `general`.
+    Kinds that are named one by one are all returned. The sets `all` and `core` lose the kinds that this cluster cannot
+    inject, and those that might wipe the last copy of committed data. They also lose `hold`, which delivers requests
+    late, because no release of Kafka withstands that.
+
+    Raises FaultError for an unknown kind, and for the sets `beyond` and `general`.
     """
     for name in (BEYOND, GENERAL):
         if name in selection.split(","):
@@ -37,7 +40,7 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
     selected = selected_kinds(selection, mode)
     if selection not in ("all", "core"):
         return selected
-    server = (*cluster.brokers, *cluster.zookeepers)[0]
+    server = (*cluster.brokers, *cluster.zookeepers)[0]  # any one stands for all
     return tuple(
         kind
         for kind in selected
@@ -54,9 +57,11 @@ def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str], rest_u
     """
     rng = Stream(seed, "schedule")
     swarm = Swarm.of_all(rng, timing, (TIMED,), kinds)
-    longest_us = 2 * swarm.timing.replica_lag_us
+    longest_us = 2 * swarm.timing.replica_lag_us  # of one fault: enough for a follower to leave the ISR
     faults: list[Fault] = []
-    begin_us, spread_us = timing.begin_us, _EPISODE_US if rest_us is None else rest_us // 2
+    # Each episode starts at a random time within `spread_us` from `begin_us`, which then moves on.
+    begin_us = timing.begin_us
+    spread_us = _EPISODE_US if rest_us is None else rest_us // 2
     while begin_us < timing.end_us:
         episode = swarm.episode(rng.between(begin_us, min(begin_us + spread_us, timing.end_us) - 1))[0]
         faults += episode
@@ -66,6 +71,7 @@ def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str], rest_u
             begin_us = max(begin_us, *(one.begin_us + min(one.duration_us, longest_us) for one in episode)) + rest_us
     if len(kinds) <= _FEW_KINDS:
         faults += episodes_of_missing(rng, timing, kinds, faults)
+    # Drop the faults that begin too late, and the references to them. `draws` is the number of a fault's random stream.
     return sorted_by_time(
         [
             replace(fault, duration_us=min(fault.duration_us, longest_us), draws=index)

@@ -65,6 +65,7 @@ class ZooKeeperClients:
 
     def begin_recovery(self) -> None:
         heal = next(event for event in reversed(self._ensemble.recorder.events) if isinstance(event, Heal))
+        # Share the servers among the clients, at least one each. `outside` has those that a fault has removed for good.
         servers = [node for node in self._ensemble.zookeepers if node not in heal.outside]
         for index, client in enumerate(self._clients):
             client.visit(servers[index :: len(self._clients)] or [servers[index % len(servers)]])

@@ -151,6 +151,7 @@ class Ensemble(RealCluster):
         super().poll_state()
         for node, status in self.statuses().items():
             _, before = self._states.get(node, ("", 0))
+            # The epoch is the upper half of the zxid. A server that is looking reports none, and keeps its last one.
             epoch = status.zxid >> 32 or before
             if self._states.get(node) != (status.state, epoch):
                 self._states[node] = status.state, epoch

@@ -38,11 +38,13 @@ def _transactions(file: Path) -> Iterator[tuple[int, int, bytes]]:
     """Yield (zxid, type, body) of each complete entry. The file is padded with zeros."""
     content, at = file.read_bytes(), _FILE_HEADER
     while at + _ENTRY_HEADER <= len(content):
+        # An entry has a checksum (8 bytes), a length (4), the transaction, and the end mark "B".
         (size,) = struct.unpack_from(">i", content, at + 8)
         begin = at + _ENTRY_HEADER
         at = begin + size + 1
         if size < _TXN_HEADER or at > len(content) or content[at - 1 : at] != b"B":
             return
+        # The transaction's header: session (8 bytes), cxid (4), zxid (8), time (8), type (4).
         zxid, kind = struct.unpack_from(">q8xi", content, begin + 12)
         yield zxid, kind, content[begin + _TXN_HEADER : begin + size]
 
@@ -55,6 +57,7 @@ def _changes(zxid: int, kind: int, reader: "_Reader") -> Iterator[ZnodeChange]:
     elif kind == _DELETE:
         yield ZnodeChange(reader.text(), None, -1, zxid)
     elif kind == _CLOSE_SESSION and reader.is_left():
+        # The session's ephemeral znodes. Older releases do not list them.
         for path in sorted(reader.text() for _ in range(reader.number())):
             yield ZnodeChange(path, None, -1, zxid)
     elif kind == _MULTI:

@@ -1,9 +1,15 @@
-"""The state of the thing that broke, at the steps to a violation: logs, group members, transactions or controllers.
+"""Chooses the panels that the HTML report shows for a violation: tables of how the thing that broke has changed.
 
-A panel is a picture or a table of the HTML report. The steps are the events that the explanation lists as leading to
-the violation. A contrary step is one in which a node acted against the cluster's true state. The subject has the
-partitions, groups and nodes that the violation is about. A moment is the position in the history at which a panel
-shows the state for one step, and `past` gives that state.
+Example: an acknowledged record is lost. The report lists the steps that led there: 1. the ISR shrinks, 2. the leader
+loses power, 3. another broker leads. The panel shows the logs of all replicas after these steps, and at the violation.
+Other panels show a group's members, a transaction, or who believed in which controller.
+
+- `past` is the run's history with indexes. It gives the state after any event.
+- `subject` has the partitions, groups and transactional ids (all are `keys`) that the violation is about. Those in
+  `further` are only involved. The violation lies before the event number `end`.
+- A step is a dict with its `position` in the history and its `events`. Its kind is "contrary" if a node acted against
+  the cluster's true state.
+- A `Moment` is a step's label with the event after which its state is shown.
 """
 
 from bisect import bisect_right
@@ -29,17 +35,22 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
     steps: as in `results.json`.
     """
     moments = _moments(past, subject, steps)
-    owners = [key for key in subject.keys if key not in subject.partitions]
-    found = [panel(past, key, moments) for key in owners for panel in (group_panel, transaction_panel)]
+    groups_and_ids = [key for key in subject.keys if key not in subject.partitions]
+    # A key does not say which of the two it is. The panel that does not apply is None.
+    found = [panel(past, key, moments) for key in groups_and_ids for panel in (group_panel, transaction_panel)]
     found += [log_panel(past, partition, moments, steps) for partition in shown_partitions(past, subject)[:_MAX_LOGS]]
     is_deposed = any(_shows_deposed_controller(past, step) for step in steps)
+    # The controllers are shown if a deposed one has acted, or if the violation is about nothing else.
     if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):
         found.append(controller_panel(past, subject, moments))
     return [panel for panel in found if panel is not None]
 
 
 def _shows_deposed_controller(past: Past, step: Mapping[str, Any]) -> bool:
-    """Stored steps have only the words of their remarks, so this asks the history."""
+    """Whether a controller acted in this step, or sent its message, after another had taken over.
+
+    Stored steps have only the words of their remarks, so this asks the history.
+    """
     if step["kind"] != "contrary":
         return False
     events = [event for event in past.events if event.index in step["events"]]
@@ -94,5 +105,6 @@ def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -
             if commit is not None and commit.index < next_position and commit.time_us - write.time_us <= _COMMIT_US:
                 index = max(index, commit.index)
         moments.append(Moment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
+    # The violation itself has the label "!".
     shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
     return [*moments, Moment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]

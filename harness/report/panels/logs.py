@@ -4,6 +4,10 @@ A moment is a position in the history: that of the violation, or of a step that 
 there. A contrary step is one in which a node acted against the cluster's true state. Each card shows one moment.
 
 All moments share their columns. A column is a range of offsets in which no log changes its epoch or ends.
+
+The result is JSON data for the HTML report. It lets the reader see, for example, that a new leader lacks a committed
+record. `past.logs(partition).at(index)` has each replica's log after that event, and `committed`: the records that have
+been committed so far. `past.metadata` has the controller's view.
 """
 
 from collections.abc import Mapping, Sequence
@@ -103,6 +107,7 @@ def _decisive(
         rows = {node: (log.end, log.high_watermark, _role(past, partition, node, index)) for node, log in replicas}
         return rows, _metadata_words(past, partition, index)
 
+    # Consecutive moments with the same state share a card. The label "before" stays only on a card of its own.
     groups = [group for group, (rows, _) in distinct(moments, state) if rows]
     groups = [[one for one in group if one is not before] or group for group in groups]
     ranked = sorted(groups, key=lambda group: (not any(one in wanted for one in group), -group[0].index))
@@ -118,6 +123,7 @@ def _columns(states: Sequence[Logs], kinds: _Kinds) -> list[tuple[int, int]]:
         for log in (*logs.replicas.values(), logs.committed):
             edges |= _edges(log, kinds)
     if max(edges) <= _MAX_COLUMNS:
+        # The logs are so short that each offset gets a column.
         edges.update(range(max(edges)))
     ranges = list(pairwise(sorted(edges)))
     first = next((place for place, (low, _) in enumerate(ranges) if low in wrong), len(ranges))
@@ -145,16 +151,21 @@ def _metadata_words(past: Past, partition: str, index: int) -> str:
 def _row(
     past: Past, partition: str, broker: int, index: int, columns: Sequence[tuple[int, int]], kinds: _Kinds
 ) -> dict[str, Any]:
-    logs, state = past.logs(partition).at(index), past.metadata.at(index).partitions.get(partition)
+    """Return one broker's row of a card. Each cell shows the first entry of its column's range."""
+    logs = past.logs(partition).at(index)
+    state = past.metadata.at(index).partitions.get(partition)
     log, committed = logs.of(broker), logs.committed
     leader = committed if state is None else logs.of(state.leader)
     cells: list[dict[str, Any] | None] = []
     for low, high in columns:
         entry = log.at(low)
         if entry is None:
+            # Only a replica that could be elected cleanly must have every committed record.
             is_required = state is not None and state.may_elect(broker) and low < committed.end
             cells.append({"state": "missing", "text": "missing"} if is_required else None)
             continue
+        # The entry that belongs here is the committed one, or else the leader's. The log of an earlier topic with the
+        # same name is not compared.
         right = (committed.at(low) or leader.at(low)) if log.topic_id == committed.topic_id else None
         if right is not None and (right.record, right.epoch) != (entry.record, entry.epoch):
             status = "diverging"

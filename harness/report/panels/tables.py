@@ -2,6 +2,9 @@
 
 They are part of the HTML report. A moment is a position in the history: that of the violation, or of a step that led
 to it. `past` gives the state there. A table sets what each node believed beside what held, and marks wrong beliefs.
+
+`past.last(before, Type, key=...)` is the latest such event with an index below `before`, and `past.earlier` yields all
+of them, the latest first. `past.successor(node, before)` is set if another controller has taken over from that node.
 """
 
 from collections import Counter
@@ -76,6 +79,7 @@ def group_panel(past: Past, group: str, moments: Sequence[Moment]) -> dict[str, 
 
 
 def _assigned(past: Past, group: str, before: int) -> Cells:
+    """Return the coordinator's view: its last assignment in either group protocol, and what has changed since."""
     last = past.last(before, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
     if isinstance(last, ev.GroupAssignment):
         epoch = f"generation {last.generation}"
@@ -110,6 +114,7 @@ def _believed(past: Past, group: str, before: int) -> Cells:
     """Return, by member, what the consumers that own something believe they own."""
     consumers = [one for one in past.consumers.at(before - 1).values() if one.group == group and one.owned]
     held = {(one.member, past.names(one.node)): list(one.owned) for one in consumers}
+    # Consumers before Kafka 0.9 claim their partitions in ZooKeeper.
     claims = {one.partition: one.owner for one in past.all(ev.PartitionOwned, key=group) if one.index < before}
     for partition, owner in claims.items():
         if owner is not None:
@@ -122,6 +127,7 @@ def _believed(past: Past, group: str, before: int) -> Cells:
 
 
 def _offsets(past: Past, group: str, before: int) -> Cells:
+    """Return the last accepted commit. It is wrong if it came from a replaced static member or an old generation."""
     commit = past.last(before, ev.OffsetCommitAccepted, ev.TxnOffsetsAccepted, key=group)
     if commit is None:
         return {}
@@ -156,6 +162,7 @@ def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) ->
     """Return each node's role and epoch in its own view."""
     ensemble, brokers = past.header.zookeepers, past.header.brokers
     is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not past.quorum
+    # With ZooKeeper any broker may be the controller. With KRaft only the brokers of the violation are shown.
     others = [*past.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
 
     def state(index: int) -> Cells:
@@ -182,7 +189,7 @@ def _belief(past: Past, node: int, before: int) -> Cell:
         elif isinstance(quorum, ev.RaftState) and quorum.voted:
             parts[-1] += f", voted for {quorum.voted}"
     has_resigned = quorum is not None and quorum.state == "resigned"  # then it can append nothing
-    if state.claim is not None and not has_resigned:
+    if state.claim is not None and not has_resigned:  # it acts as the controller
         role = "active" if quorum else f"controller in epoch {state.claim.controller_epoch}"
         role, style = (f"{role}, but replaced", "wrong") if past.successor(node, before) else (role, "leads")
         parts.append(role)

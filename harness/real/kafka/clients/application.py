@@ -1,8 +1,12 @@
 """One client of a real cluster. It runs a list of operations, one at a time, and records their outcomes.
 
-The operations are those of the simulated clients (`fencepost.harness.simulation.workload`). Each begins at its time, or
-when the previous one ends; it is skipped if that is after its `latest_us`. An `info` outcome retires the process id,
-and closes the producer or consumer whose state is in doubt.
+This is Fencepost's own test client for `fencepost real kafka`. An operation is a dict: `f` names it, as in "produce",
+and the other fields are its arguments. It begins at `at_us`, or when the previous one ends, and is skipped if that is
+after its `latest_us`. The requests are sent by helpers for the producer, the consumer and the admin client.
+
+As in Jepsen, the history gets an `invoke`, and then `ok`, `fail` (certainly no effect) or `info` (indeterminate). An
+`info` retires the process id, and closes the producer or consumer whose state is in doubt. A *refusal* is an error that
+no retry can cure, such as a missing right.
 """
 
 import sys
@@ -196,6 +200,7 @@ class Application:
         return self._administer(operation), {}
 
     def _is_read_by_librdkafka(self, operation: dict[str, Any]) -> bool:
+        """Whether this client has librdkafka, and the operation is one of the reads that need it."""
         return self.transactions is not None and bool(
             operation["f"] == "describe-group" or operation.get("isolation_level") or operation.get("require_stable")
         )
@@ -207,6 +212,7 @@ class Application:
         """
         until_s = time.monotonic() + self._connector.clients.default_api_timeout_us / 1_000_000
         again = operation.get("retry") or operation["f"] in ("fetch-offsets", "final-offsets")
+        # Earlier attempts that may have taken effect. With any, even a definite error leaves the outcome in doubt.
         unanswered = 0
         while True:
             try:
@@ -223,6 +229,7 @@ class Application:
     def _record_failure(
         self, operation: dict[str, Any], key: str | None, value: dict[str, Any], failure: RequestFailed
     ) -> None:
+        """Record `fail` for a read or an unsent request. Otherwise the error decides on `fail` or `info`."""
         f, request = operation["f"], _REQUESTS.get(operation["f"], ADMINISTRATION)
         if f in READS or (failure.never_sent and not failure.in_doubt):
             type_ = FAIL

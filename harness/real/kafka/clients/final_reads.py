@@ -1,7 +1,10 @@
-"""When clients may read everything back.
+"""Delays the final reads of a run on real Kafka until the cluster has recovered.
 
-A deposed leader or coordinator answers reads from its old state until it learns of its successor. That can take until
-well after the faults, and its answer would look like a loss. Once it is back in the ISR, it knows.
+At the end of a run the clients read everything back, and the checkers count what is missing as lost. But a deposed
+leader or coordinator answers from its old state until it learns of its successor. That can take until well after the
+faults, and its answer would look like a loss. Once it is back in the ISR, it knows.
+
+The event `Heal` marks the end of all faults, and its `quiet_us` is the length of the recovery period.
 """
 
 import threading
@@ -17,6 +20,7 @@ _POLL_S = 0.25
 
 def is_final_read(operation: Mapping[str, Any]) -> bool:
     """Return whether the checkers take the operation's answer for the cluster's last state."""
+    # `insist` means that it is repeated until it is answered. The same reads during the faults do not have it.
     return operation["f"] in _READS and bool(operation.get("insist"))
 
 
@@ -45,4 +49,5 @@ class FinalReadGate:
         if heal is None:
             return False
         is_overdue = cluster.clock.now_us >= heal.time_us + heal.quiet_us // 2
+        # `recovery_checked` is false if the run has given up on the recovery, as when a broker could not be started.
         return is_overdue or not cluster.recovery_checked or cluster.has_recovered()

@@ -153,12 +153,15 @@ class KafkaClients:
         nodes, planned = list(start_threads), work.operations()
         self._operations = [[one for one in own if "sizes" not in one] for own in planned]
         self._start_threads = list(start_threads.values())
+        # Each client's load becomes a further client on the same host.
         if any(writes := [[one for one in own if "sizes" in one] for own in planned]):
             self._operations += writes
             self._start_threads += start_threads.values()
         clients = len(self._operations)
         self._afterwards = afterwards
-        self._procedure, self._times, self._clock = procedure, work.times, cluster.clock
+        self._procedure = procedure
+        self._times = work.times
+        self._clock = cluster.clock
         self._healed_us: int | None = None
         self._stopping = threading.Event()
         self._gate = FinalReadGate(cluster, self._stopping)
@@ -218,6 +221,7 @@ class KafkaClients:
         while self._healed_us is None:
             if self._stopping.wait(_BARRIER_POLL_S):
                 return []
+            # The procedure has outlasted the planned operations. Repeat the ordinary ones, shifted to begin now.
             for operation in delayed(filter(is_repeatable, early), self._clock.now_us - times.faults_us):
                 if self._healed_us is None:
                     application.run_all([operation])

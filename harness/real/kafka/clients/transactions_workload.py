@@ -9,6 +9,10 @@ After a long pause, the worker's partitions belong to the others.
 
 After the faults, the pipeline must commit an output, and each id commits once more. When all clients have done so,
 everything is read at read_committed.
+
+An operation is a dict: `f` names it, and `client` runs it at `at_us`, or skips it if it cannot begin by `latest_us`.
+With `insist` it is repeated until it succeeds, and with `until_output_after_us` until the pipeline has committed an
+output after that time. Faults last from `times.faults_us` to `times.heal_us`; the final operations are at `final_us`.
 """
 
 from collections.abc import Iterator
@@ -119,7 +123,7 @@ class TransactionsWorkload:
                 }
 
     def _steps(self, client: int) -> list[list[Any]]:
-        if client % 2:
+        if _is_worker(client):
             return [["transform", _OUTPUT]]
         return [
             ["poll"] if self._rng.chance(1, 3) else ["send", self._rng.choice(_WRITTEN)]
@@ -129,10 +133,10 @@ class TransactionsWorkload:
     def _transaction(self, client: int) -> dict[str, Any]:
         consumer = (
             {"group": _PIPELINE_GROUP, "topics": [_INPUT], "isolation_level": READ_COMMITTED}
-            if client % 2
+            if _is_worker(client)
             else {"group": _OTHER_GROUP, "topics": list(TOPICS[1:]), "isolation_level": self._isolation_level}
         )
-        return {"client": client, "f": "txn", "key": self._id(client), "transform": bool(client % 2), **consumer}
+        return {"client": client, "f": "txn", "key": self._id(client), "transform": _is_worker(client), **consumer}
 
     def _id(self, client: int) -> str:
         return f"{self._id_prefix}-{client}"
@@ -168,6 +172,10 @@ class TransactionsWorkload:
         ]
         for place, read in enumerate(reads):
             yield {"at_us": at_us + 2, "client": place % self._clients, "insist": True, **read}
+
+
+def _is_worker(client: int) -> bool:
+    return client % 2 == 1
 
 
 def committed_reads(partitions: list[Any]) -> Operations:

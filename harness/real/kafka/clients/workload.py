@@ -59,7 +59,7 @@ def for_real_clients(workload: Operations, clients: int, times: Phases) -> Opera
     done: Operations = []
     for operation in workload:
         one = {**operation, "count": 1} if operation["f"] == "produce" else dict(operation)
-        if _closes(operation, times):
+        if _must_succeed(operation, times):
             one["insist"] = True
         elif operation["at_us"] < times.final_us and not (operation.get("retry") or _tests_service(operation)):
             one["latest_us"] = operation["at_us"] + _BEHIND_US
@@ -73,6 +73,7 @@ def for_real_clients(workload: Operations, clients: int, times: Phases) -> Opera
 
 def without_conflicting_admin(workload: Operations, faults: Iterable[Mapping[str, Any]], times: Phases) -> Operations:
     """Remove the admin operations of the fault period if the user's schedule has admin faults."""
+    # `asked` marks a hand-written fault. The workload's own reassignments and elections could undo it.
     if not any(fault.get("asked") and KINDS[fault["kind"]].plane == "administration" for fault in faults):
         return workload
     return [
@@ -87,7 +88,7 @@ def _tests_service(operation: Mapping[str, Any]) -> bool:
     return operation.get("quiet") == "service"
 
 
-def _closes(operation: Mapping[str, Any], times: Phases) -> bool:
+def _must_succeed(operation: Mapping[str, Any], times: Phases) -> bool:
     """Return whether the operation must succeed before the run ends."""
     f = operation["f"]
     return (

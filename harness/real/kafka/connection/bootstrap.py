@@ -50,13 +50,14 @@ def connect(connector: Connector) -> KafkaAdminClient:
     for address in connector.bootstrap:
         error = connector.first_error(address)
         if error is None:
+            # This address works, so the others do not matter. Prepare the message in case the client still fails below.
             failures = [
                 _Failure(
                     InputError(
                         f"{address}: the broker accepts the connection, but sends no metadata; it may want a login, "
                         f"or be starting; {_PROTOCOL}"
                     ),
-                    False,
+                    is_final=False,
                 )
             ]
             break
@@ -66,6 +67,7 @@ def connect(connector: Connector) -> KafkaAdminClient:
     if not all(failure.is_final for failure in failures):
         with contextlib.suppress(*FAILURES):
             return within(2 * connector.clients.default_api_timeout_us / 1_000_000, connector.administrator)
+    # A definite cause says more than a timeout.
     raise max(failures, key=lambda failure: failure.is_final).error
 
 
@@ -77,7 +79,7 @@ def _explained(address: str, error: BaseException) -> _Failure:
                 f"{address}: the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism, "
                 "and the username and password in sasl.jaas.config"
             ),
-            True,
+            is_final=True,
         )
     if isinstance(error, library.UnsupportedSaslMechanismError):
         return _Failure(
@@ -85,7 +87,7 @@ def _explained(address: str, error: BaseException) -> _Failure:
                 f"{address}: the login was refused (UNSUPPORTED_SASL_MECHANISM); set sasl.mechanism to one that this "
                 "listener has"
             ),
-            True,
+            is_final=True,
         )
     if isinstance(error, library.IllegalSaslStateError):
         why = f"this listener takes no SASL login (ILLEGAL_SASL_STATE); {_PROTOCOL}"
@@ -93,18 +95,20 @@ def _explained(address: str, error: BaseException) -> _Failure:
         reason = text.removeprefix(_HANDSHAKE).partition(" (_ssl.c")[0]
         why = f"the TLS handshake failed ({reason}); check security.protocol and ssl.* in --command-config"
     elif isinstance(error, library.KafkaTimeoutError | library.RequestTimedOutError | TimeoutError):
-        return _Failure(InputError(f"{address}: no answer in time; is the address right, and {_PROTOCOL}"), False)
+        return _Failure(
+            InputError(f"{address}: no answer in time; is the address right, and {_PROTOCOL}"), is_final=False
+        )
     elif isinstance(error, library.KafkaConnectionError | OSError) and "correlation id" not in text:
         return _Failure(
             InputError(
                 f"{address}: no Kafka broker answers ({text or 'connection closed'}); is the address right, and "
                 f"{_PROTOCOL}"
             ),
-            False,
+            is_final=False,
         )
     else:
         why = (
             f"the client library, kafka-python, cannot decode the answer ({type(error).__name__}); is this a "
             f"Kafka broker, and {_PROTOCOL}"
         )
-    return _Failure(InputError(f"{address}: {why}"), True)
+    return _Failure(InputError(f"{address}: {why}"), is_final=True)

@@ -1,4 +1,9 @@
-"""Removes a run's topics, groups and ACLs from an existing cluster, by their names."""
+"""Removes a run's topics, groups and ACLs from an existing cluster, by their names.
+
+After a test on the user's own cluster, nothing must stay behind. All names of a run begin with its unique prefix. Each
+round lists what is left and deletes it. The rounds end when nothing is left, when the time is over, or when only
+refusals remain: errors that no retry can cure, such as a missing right.
+"""
 
 import contextlib
 import time

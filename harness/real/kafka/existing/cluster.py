@@ -2,6 +2,11 @@
 
 The run touches only topics, groups and ACLs with its own unique prefix, and removes them however it ends. Faults are
 injected only through the user's commands.
+
+`ExistingTarget` inspects the cluster, and gives the code that all real runs share its clients, its random faults and
+the history's header. `ExistingCluster` runs the commands. A command may succeed without any effect, so an `Observer`
+polls every broker. If one has kept answering, `amend_fault` marks the fault as not injected. A *gap* is a reason why
+the run cannot be valid.
 """
 
 import threading
@@ -162,7 +167,7 @@ class ExistingCluster(ObservedCluster):
             return
         fault = self.recorder.fault_under_way
         # A command that fails may still have had an effect, so its undo command runs in any case.
-        self._pending[node_id, undo] = _Pending(name, None, 0, 0)
+        self._pending[node_id, undo] = _Pending(name, fault=None, answered=0, missed=0)
         failure = self._run(name, node_id)
         if failure is not None:
             self.gaps.append(failure)
@@ -252,6 +257,7 @@ class ExistingTarget:
         self._commands = commands
         self._producer = producer
         self._per_second = per_second
+        # The connection needs the clients' timeouts. The configuration is made again once the brokers are known.
         self._config = self._configured(Shape(clients=clients))
         self._connector = Connector(
             bootstrap, security, self._config.client, self._config.producer, producer, self._choice.consumer
@@ -269,6 +275,7 @@ class ExistingTarget:
         self._load = Header()
 
     def _configured(self, shape: Shape) -> Any:
+        """Return the clients' settings with all defaults. They are computed as for a simulated run of this size."""
         own = {name: value for name, value in self._producer.items() if name in client_fields()}
         return config_of(
             RunSpec(

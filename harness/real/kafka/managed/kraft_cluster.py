@@ -196,7 +196,15 @@ class KafkaCluster(ObservedCluster):
         records = self._metadata.read_new(self.host(controller).address)
         if records:
             value = {"end_offset": self._metadata.next_offset, "digest": "", "role": "controller", "records": records}
-            self.recorder.observe(0, "metadata-applied", controller, None, value, None, None)
+            self.recorder.observe(
+                time_us=0,  # the recorder sets the time
+                f="metadata-applied",
+                node=controller,
+                key=None,
+                value=value,
+                error=None,
+                epochs=None,
+            )
 
     # --- a node's files -----------------------------------------------------------------------------------------------
 

@@ -34,13 +34,13 @@ def send_stale_requests(cluster: KafkaCluster) -> None:
             continue
         name = type(request).__name__.removesuffix("Request")
         cluster.recorder.observe(
-            0,
-            "stale-request",
-            controller,
-            None,
-            {"request": name},
-            code.name.upper() if code else None,
-            {"broker_epoch": _STALE_EPOCH},
+            time_us=0,  # the recorder sets the time
+            f="stale-request",
+            node=controller,
+            key=None,
+            value={"request": name},
+            error=code.name.upper() if code else None,
+            epochs={"broker_epoch": _STALE_EPOCH},
         )
 
 

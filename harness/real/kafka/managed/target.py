@@ -44,9 +44,13 @@ CLIENTS = {
 
 
 class KafkaTarget:
-    """Implements `course.Target`.
+    """Makes the parts of one run. The shared code calls `cluster` and `clients` before it, and `header` after it.
 
+    shape: the numbers of nodes and clients.
     own, producer: the user's server and producer settings, by Kafka's names.
+    per_second: the rate of the clients' extra writes and reads (--rate).
+    setup: the command's options, which are stored with the run.
+    choice: whether the clients use transactions, and the consumers' settings.
     upgrade: the class path of the release to upgrade to.
     """
 
@@ -71,6 +75,7 @@ class KafkaTarget:
     ) -> None:
         self._upgrade = upgrade
         if upgrade is not None and mode == "zk":
+            # The brokers keep the old inter.broker.protocol.version until all of them have the new release.
             own = {PROTOCOL_VERSION: protocol_version_of(release_of(class_path)), **own}
         self._choice = choice = choice or ClientChoice()
         self.mode = self.kinds_mode = mode
@@ -83,7 +88,10 @@ class KafkaTarget:
         self._per_second = per_second
         self._settings = settings_for(shape, choice.with_server_defaults(own))
         self.secrets = [*secrets_in(own), *secrets_in(producer)]
+        #: The header's entries about the clients. `clients` sets them.
         self._load = Header()
+        # The generators of operations and faults are those of the simulation, and take its form of the settings.
+        # Nothing is simulated.
         self._config = config_of(
             RunSpec(
                 seed=0,
@@ -126,8 +134,10 @@ class KafkaTarget:
             cluster.connector,
             cluster,
             {client: cluster.host(client).start_thread for client in cluster.client_ids},
-            lambda: send_stale_requests(cluster),
-            RollingUpgrade(cluster, self._upgrade, spec.duration_us, self.recovery_us) if self._upgrade else None,
+            afterwards=lambda: send_stale_requests(cluster),  # the controller must refuse an old broker epoch
+            procedure=RollingUpgrade(cluster, self._upgrade, spec.duration_us, self.recovery_us)
+            if self._upgrade
+            else None,
         )
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
@@ -135,6 +145,7 @@ class KafkaTarget:
 
     def header(self, cluster: KafkaCluster) -> Header:
         producer = {**public(known(self._producer, client_fields())), "acks": self._config.producer.acks}
+        # The checkers must know which kinds of event this cluster can report. `public` leaves out possible secrets.
         own = ["stale-request", "node-started", "metadata-applied"]
         header = Header(
             release=release_of(self._class_path),

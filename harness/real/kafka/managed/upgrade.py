@@ -94,7 +94,15 @@ class RollingUpgrade:
         self._stopping.wait(_PHASE_S)
 
     def _begin(self, phase: str) -> None:
-        self._cluster.recorder.observe(0, UpgradePhase.F, None, None, {"phase": phase}, None, None)
+        self._cluster.recorder.observe(
+            time_us=0,  # the recorder sets the time
+            f=UpgradePhase.F,
+            node=None,
+            key=None,
+            value={"phase": phase},
+            error=None,
+            epochs=None,
+        )
 
     def _await(self, is_done: Callable[[], bool], failure: str) -> None:
         deadline_us = max(self._cluster.now_us, self._faults_end_us) + self._patience_us
@@ -141,6 +149,7 @@ class RollingUpgrade:
         return False
 
     def _start(self, node: int) -> None:
+        """Start the node and wait until it serves. After `_STARTS` failed starts, give up once the faults are over."""
         cluster = self._cluster
         answers, first_start = cluster.observer.answered[node], cluster.starts[node]
 

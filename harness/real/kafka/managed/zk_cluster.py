@@ -110,12 +110,13 @@ class KafkaOnZooKeeper(KafkaCluster):
             self._reader = KazooClient(self._ensemble.connect_string, logger=QUIET)
             self._reader.start_async()
         try:
-            (claim, its), (epoch, epochs) = (
+            (claim, claim_stat), (epoch, epoch_stat) = (
                 self._reader.get_async(path).get(timeout=_ANSWER_S) for path in ("/controller", "/controller_epoch")
             )
         except (KazooException, self._reader.handler.timeout_exception):
             return
-        if its.czxid == epochs.mzxid and int(epoch) != self._controller_epoch:
+        are_of_one_election = claim_stat.czxid == epoch_stat.mzxid  # another may have come between the two reads
+        if are_of_one_election and int(epoch) != self._controller_epoch:
             self._controller_epoch = int(epoch)
             self.observe("controller-claimed", json.loads(claim)["brokerid"], epochs={"controller_epoch": int(epoch)})
 

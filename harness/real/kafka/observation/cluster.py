@@ -48,6 +48,7 @@ class Operators:
 
     def do(self, operation: dict[str, Any]) -> None:
         """Queue the operation. One that undoes a fault is repeated until it is answered."""
+        # The index of the fault's event, or None for an undo. The event has an error until `_work` gets an answer.
         fault = self._recorder.fault_under_way
         if fault is not None:
             self._recorder.amend_fault(fault, "the request was not answered before the run ended")
@@ -93,6 +94,7 @@ class ObservedCluster(RealCluster):
         self.observer.poll_state(self.brokers)
 
     def has_recovered(self) -> bool:
+        """Whether the history shows every broker to be back since the heal, which is the end of all faults."""
         events = EventIndex()
         events.take_all(list(self.recorder.events))
         return not absences(events, events.all(Heal)[-1], self.brokers)

@@ -1,4 +1,8 @@
-"""The figures that are printed with the verdict, counted from the history."""
+"""The figures that are printed with the verdict, counted from the history.
+
+They show how much a run on real Kafka has tested, as in "written  950 of 1,000 records acknowledged". They do not
+affect the verdict. As in Jepsen, each operation has an INVOKE event, and then OK, FAIL or INFO (indeterminate).
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -41,6 +45,7 @@ def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
     lines = []
     for type_, outcome in ((OK, "committed"), (FAIL, "aborted"), (INFO, "indeterminate")):
         sends = [event.sends for event in ended if event.type == type_]
+        # A record has reached the log if its offset was acknowledged, or if it was read.
         records = [record for sent in sends for _, record, offset in sent if offset is not None or record in read]
         if sends:
             lines.append(
@@ -52,7 +57,7 @@ def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
 
 def _low_rate(header: Header, events: Sequence[Event]) -> list[str]:
     """Return a warning if the clients began less than half of the requested operations."""
-    load = header.load
+    load = header.load  # the rate that --rate asked for, and its period
     if not load or not events:
         return []
     begin_us, end_us = load["begin_us"], min(load["end_us"], events[-1].time_us)

@@ -1,4 +1,9 @@
-"""Reads the committed metadata of a managed cluster from the active controller, as an observer of the quorum does."""
+"""Reads the committed metadata of a managed cluster from the active controller, as an observer of the quorum does.
+
+A managed cluster is a real one that Fencepost has started. The checkers compare the answers to admin requests with what
+the quorum has committed. So this module sends Fetch requests for the metadata log, and decodes the records about topics
+and settings below the high watermark.
+"""
 
 import uuid
 from datetime import timedelta
@@ -13,6 +18,7 @@ from fencepost.harness.real.kafka.observation.metadata_records import MetadataSc
 #: Uuid.METADATA_TOPIC_ID.
 _TOPIC_ID = uuid.UUID(int=1)
 _TIMEOUT_S = 0.5
+#: The bit of a batch's attributes that marks control records, such as a change of leader.
 _CONTROL = 0x20
 _RESOURCES = {2: "topic", 4: "broker"}
 #: The records that clients cause, with Kafka's field names -> those of histories.
@@ -90,7 +96,9 @@ class MetadataLog:
             # The response to a fetch with an old epoch names the current one.
             self._epoch = max(self._epoch, answer.current_leader.leader_epoch if answer is not None else 0)
             return []
-        content, at, found = answer.records or b"", 0, []
+        content = answer.records or b""
+        at = 0
+        found = []
         while at < len(content):
             batch, size = read_batch(content, at)
             at += size

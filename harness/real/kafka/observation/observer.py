@@ -119,7 +119,15 @@ class Observer:
         had_answered, recorded_s = self._recorded.get(broker, (None, now_s))
         if has_answered != had_answered or now_s - recorded_s >= _REPEAT_S:
             self._recorded[broker] = has_answered, now_s
-            self._recorder.observe(0, "broker-polled", broker, None, {}, error, None)
+            self._recorder.observe(
+                time_us=0,  # the recorder sets the time
+                f="broker-polled",
+                node=broker,
+                key=None,
+                value={},
+                error=error,
+                epochs=None,
+            )
         if has_answered:
             self.answered[broker] += 1
         else:
@@ -149,7 +157,15 @@ class Observer:
         if self._last_reports.get((broker, key)) != report:
             self._last_reports[broker, key] = report
             value = {"topic_id": report[0], "isr": isr, "replicas": replicas, "told_by": broker}
-            self._recorder.observe(0, "leader-seen", partition.leader_id, key, value, None, {"leader_epoch": epoch})
+            self._recorder.observe(
+                time_us=0,  # the recorder sets the time
+                f="leader-seen",
+                node=partition.leader_id,
+                key=key,
+                value=value,
+                error=None,
+                epochs={"leader_epoch": epoch},
+            )
 
     # --- the quorum -------------------------------------------------------------------------------------------------
 
@@ -180,4 +196,12 @@ class Observer:
         if self._quorum.get(node) != (state, epoch):
             self._quorum[node] = (state, epoch)
             value = {"state": state, "leader": leader, "voted": None, "voter": True}
-            self._recorder.observe(0, "raft-state", node, None, value, None, {"leader_epoch": epoch})
+            self._recorder.observe(
+                time_us=0,  # the recorder sets the time
+                f="raft-state",
+                node=node,
+                key=None,
+                value=value,
+                error=None,
+                epochs={"leader_epoch": epoch},
+            )

@@ -6,6 +6,12 @@
 4. The transaction writes its second record, and its commit succeeds.
 
 In the control, the first copy arrives before step 2.
+
+This script runs against real brokers (`fencepost real kafka --flaw late-end-txn`). The checkers then find a committed
+transaction with only one of its records. The control (`--control`) must pass.
+
+The `Stage` provides the clients and the faults. FIRST and SECOND are two partitions. `stage.begin` opens a transaction
+and writes to a partition, `stage.happens` waits a limited time for a condition, and `stage.heal` ends all faults.
 """
 
 from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED
@@ -28,7 +34,7 @@ def late_end_txn(stage: Stage) -> None:
     aborted = stage.begin(producer, FIRST)
     stall = stage.stall_connections(0)
     aborted.end("abort")
-    if producer.producer is None:
+    if producer.producer is None:  # closed after an error; a new one would have an epoch that fences the copy
         raise StepFailed(f"the abort ended with {aborted.error}")
     if stage.is_control:
         deliver_the_copy()

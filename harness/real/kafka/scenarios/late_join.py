@@ -5,6 +5,12 @@
 3. The first copy arrives. It lists no partitions, so the coordinator gives the partition to B.
 
 In the control, the first copy arrives before step 2.
+
+This script runs against real brokers (`fencepost real kafka --flaw late-join`). The checkers then find two consumers
+that own one partition. The control (`--control`) must pass.
+
+The `Stage` provides the clients and the faults. FIRST and SECOND are the two partitions. `stage.wait` fails if its
+condition never holds, while `stage.happens` only waits a limited time. `stage.end(stall)` delivers the late copy.
 """
 
 from confluent_kafka import KafkaException
@@ -27,6 +33,7 @@ def late_join(stage: Stage) -> None:
     """Run the steps."""
 
     def polled(client: int) -> set[str]:
+        """Poll once, and return the partitions that the consumer then owns."""
         stage.do(client, _POLL)
         return _member(stage, client).assignment
 

@@ -49,18 +49,22 @@ class Scenario(NamedTuple):
 
 
 SCENARIOS: Mapping[str, Scenario] = {
-    "late-end-txn": Scenario(late_end_txn, Shape(1, 3, 1, combined=True), ClientChoice(has_transactions=True)),
-    "unreplicated-decision": Scenario(unreplicated_decision, Shape(1, 4, 2), ClientChoice(has_transactions=True)),
+    "late-end-txn": Scenario(
+        late_end_txn, Shape(controllers=1, brokers=3, clients=1, combined=True), ClientChoice(has_transactions=True)
+    ),
+    "unreplicated-decision": Scenario(
+        unreplicated_decision, Shape(controllers=1, brokers=4, clients=2), ClientChoice(has_transactions=True)
+    ),
     "late-join": Scenario(
         late_join,
-        Shape(1, 1, 3, combined=True),
+        Shape(controllers=1, brokers=1, clients=3, combined=True),
         ClientChoice(consumer={"group.protocol": "consumer", "max.poll.interval.ms": "300000"}),
     ),
 }
 
 
 class ScenarioTarget(KafkaTarget):
-    """Implements `course.Target`.
+    """Starts real brokers as its base class does, but runs a script in place of random operations and faults.
 
     name: of one of `SCENARIOS`.
     Raises InputError if the release is too old.
@@ -69,7 +73,7 @@ class ScenarioTarget(KafkaTarget):
     def __init__(self, name: str, is_control: bool, class_path: str, setup: dict[str, Any]) -> None:
         self._scenario, self._is_control = SCENARIOS[name], is_control
         shape, choice = self._scenario.shape, self._scenario.choice
-        if choice.consumer and is_before(release_of(class_path), "4"):
+        if choice.consumer and is_before(release_of(class_path), "4"):  # those settings choose KIP-848
             raise InputError(f"--flaw {name}: needs Kafka 4.0 or later")
         super().__init__(
             mode="kraft",
@@ -86,7 +90,7 @@ class ScenarioTarget(KafkaTarget):
 
     def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Stage:
         for client in cluster.client_ids:
-            cluster.host(client)
+            cluster.host(client)  # creates the client's host, so that faults can hit its links
         return Stage(self._scenario.script, self._is_control, cluster, spec)
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:

@@ -8,6 +8,12 @@
 4. Broker 2 is killed. Broker 3 loads the transaction as Ongoing, and aborts it for the next producer.
 
 In the control, the link between brokers 2 and 3 stays.
+
+This script runs against real brokers (`fencepost real kafka --flaw unreplicated-decision`). The checkers then find a
+transaction that is committed in one partition and aborted in the other. The control (`--control`) must pass.
+
+The `Stage` provides the clients and the faults. `stage.place` moves a partition and lets the first replica lead,
+`stage.begin` opens a transaction and writes to partitions, and `stage.happens` waits a limited time for a condition.
 """
 
 from fencepost.harness.real.kafka.scenarios.stage import FIRST, SECOND, Stage
@@ -31,7 +37,8 @@ def unreplicated_decision(stage: Stage) -> None:
         stage.place(partition, replicas)
     producer = stage.producer(0)
     transaction = stage.begin(producer, FIRST, SECOND)
-    for broker in (1,) if stage.is_control else (1, 2):
+    cut_from_3 = (1,) if stage.is_control else (1, 2)
+    for broker in cut_from_3:
         stage.inject("link", 3, other=f"node {broker}")
     producer.timeout_s = _COMMIT_S
     transaction.end("commit")

@@ -5,7 +5,6 @@ result. A failure is a `RequestFailed`, which is `in_doubt` if the operation may
 """
 
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -64,20 +63,14 @@ class Member:
         elif operation.get("restart") or self._identity != identity:
             self.close()
         if self.consumer is None:
-            settings = consumer_settings(
-                self._connector, identity[0], operation.get("isolation_level") or self._connector.isolation_level
-            )
-            self.consumer, self._had_errors = (
-                Consumer(
-                    {
-                        **settings,
-                        "error_cb": self._note_error,
-                        "on_commit": self._note_error,
-                        **({"group.instance.id": identity[1]} if identity[1] else {}),
-                    }
-                ),
-                False,
-            )
+            group, instance = identity
+            isolation_level = operation.get("isolation_level") or self._connector.isolation_level
+            settings = consumer_settings(self._connector, group, isolation_level)
+            settings |= {"error_cb": self._note_error, "on_commit": self._note_error}
+            if instance:
+                settings["group.instance.id"] = instance
+            self.consumer = Consumer(settings)
+            self._had_errors = False
             self._created += 1
             self._identity, self.name = identity, f"{self._node}.{self._created}"
         return self.consumer
@@ -85,12 +78,12 @@ class Member:
     def _subscribed(self, operation: dict[str, Any]) -> Any:
         consumer = self.open(operation)
         if not self._is_subscribed:
-            callback: Callable[[str], Any] = partial(partial, self._rebalanced, operation["group"])
+            group = operation["group"]
             consumer.subscribe(
                 list(operation["topics"]),
-                on_assign=callback("assigned"),
-                on_revoke=callback("revoked"),
-                on_lost=callback("lost"),
+                on_assign=partial(self._rebalanced, group, "assigned"),
+                on_revoke=partial(self._rebalanced, group, "revoked"),
+                on_lost=partial(self._rebalanced, group, "lost"),
             )
             self._is_subscribed = True
         return consumer
@@ -104,13 +97,19 @@ class Member:
             self._polled.pop(partition, None)
             self._positions.pop(partition, None)
         self._recorder.observe(
-            0,
-            "consumer-rebalanced",
-            self._node,
-            group,
-            {"consumer": self.name, "member": consumer.memberid() or "", "how": how, "partitions": names, **committed},
-            None,
-            None,
+            time_us=0,  # the recorder sets the time
+            f="consumer-rebalanced",
+            node=self._node,
+            key=group,
+            value={
+                "consumer": self.name,
+                "member": consumer.memberid() or "",
+                "how": how,
+                "partitions": names,
+                **committed,
+            },
+            error=None,
+            epochs=None,
         )
 
     def _commit_before_revoking(self, consumer: Any, partitions: list[str]) -> bool:
@@ -137,6 +136,7 @@ class Member:
         return {"records": records, "consumer": self.name}, {}
 
     def _poll(self, consumer: Any, wait_s: float) -> Records:
+        """Collect up to max.poll.records records. The library returns one at a time; only the first is awaited."""
         self._store_positions()
         self._polled = {}
         for _ in range(self._connector.clients.max_poll_records):
@@ -218,7 +218,10 @@ class Member:
 
     def crash(self) -> None:
         """Drop the consumer. It closes its connections, but neither commits nor leaves."""
-        self.consumer, self._is_subscribed, self.assignment, self._positions = None, False, set(), {}
+        self.consumer = None
+        self._is_subscribed = False
+        self.assignment = set()
+        self._positions = {}
 
 
 def with_offsets(offsets: dict[str, int]) -> list[Any]:

@@ -43,9 +43,11 @@ class Transaction:
         self._operation = operation
         self.error: str | None = None
         self._is_fatal = False
+        #: The fields of the invocation in the history. The completion adds `_did`.
         self._asked = {"producer": owner.name}
         if "group" in operation:
             self._asked |= {name: operation[name] for name in ("group", "isolation_level", "transform")}
+        #: A send is [partition, record id, offset or None]. `inputs` has the [partition, offset] behind each output.
         self._did: dict[str, Any] = {"sends": [], "polls": [], "offsets": {}, "inputs": {}, "end": None}
         #: The consumer's group metadata at the last poll that returned records.
         self._membership: bytes | None = None
@@ -130,6 +132,7 @@ class Transaction:
         error = None if outcome == OK else self.error or (_CRASHED if how == CRASH else ABORTED_ON_PURPOSE)
         did = {**self._did, "sends": [list(sent) for sent in self._did["sends"]], "fatal": self._is_fatal}
         owner.process.write(outcome, "txn", self._operation["key"], self._asked | did, error, dict(_EPOCHS))
+        # Start afresh if the state of the producer, or the position of the consumer, is no longer known.
         if outcome == INFO or how == CRASH or self._is_fatal or (outcome == FAIL and not self._rewind()):
             owner.restart(leaves=how != CRASH)
         return error
