@@ -120,9 +120,8 @@ class Pipeline:
         self._sink = ", ".join(sinks) or "--output-ids"
         self.gaps: list[str] = []
         self.notes: list[str] = []
-        self._without_id = 0
-        self._inputs = self._by_id(sources, reader.facts.input_ids)
-        self._outputs = self._by_id(sinks, reader.facts.output_ids)
+        self._inputs, _ = self._by_id(sources, reader.facts.input_ids)
+        self._outputs, without_id = self._by_id(sinks, reader.facts.output_ids)
         #: The ids of the HTTP requests that have succeeded, if those are the inputs.
         self._accepted = set() if sources else set(reader.facts.accepted_ids or ())
         if not sources:
@@ -131,12 +130,15 @@ class Pipeline:
         # Where the id was in the unreadable value, the application may have made one up.
         strangers = max(0, len(self._outputs.keys() - self._inputs.keys()) - reader.facts.droppable.count(None))
         #: The outputs that belong to no input. Each may be that of an input which seems to be skipped.
-        self._unmatched = self._without_id + strangers
+        self._unmatched = without_id + strangers
         self._check_ids(strangers)
         self.compared = len(self._inputs)
 
-    def _by_id(self, topics: list[str], printed: Sequence[str] | None) -> _ById:
-        """Group the records of one side by id. Without topics, take the ids that a command has printed."""
+    def _by_id(self, topics: list[str], printed: Sequence[str] | None) -> tuple[_ById, int]:
+        """Return the records of one side by id, and how many lack an id although they should have one.
+
+        Without topics, take the ids that a command has printed.
+        """
         found: _ById = {}
         without_id: list[Stored] = []
         if not topics:
@@ -152,13 +154,13 @@ class Pipeline:
         found = {name: records for name, records in found.items() if name not in droppable}
         # Only an unreadable input itself is in a fed topic. Another topic may have an output of it, without an id.
         expected = droppable.count(None) if set(topics) <= set(self._reader.facts.fed) else len(droppable)
-        self._without_id = max(0, len(without_id) - expected)
+        unexpected = max(0, len(without_id) - expected)
         for words in without_id_words(self._reader, without_id):
-            if self._without_id:
+            if unexpected:
                 self.gaps.append(f"{words}; check --key")
             else:
                 self.notes.append(f"{words}; that is expected, because Fencepost wrote an unreadable input")
-        return found
+        return found, unexpected
 
     def _add_requests(self) -> None:
         """A request that has failed is an input only if it has an output. It must not have two."""

@@ -126,7 +126,7 @@ class Handover(MigrationChecker):
     def _may_be_deleted(self, entry: Entry) -> bool:
         """Return whether the entry belongs to a topic that a client has asked to delete."""
         match entry:
-            case ("topic", name) | ("config", _, name, _):
+            case ("topic", name) | ("config", "topic", name, _):
                 topic = name
             case ("replicas" | "state", topic_id, _):
                 topic = self._zookeeper.topics.get(topic_id, "")

@@ -155,6 +155,17 @@ def test_only_a_topic_in_deletion_may_be_left_behind(history, topic, outcome, is
     assert history.rules() == ["MetadataArrivesWhole"] * is_wrong
 
 
+@pytest.mark.parametrize(("owner", "rules"), [("topic", []), ("broker", ["MetadataArrivesWhole"])])
+def test_a_deletion_does_not_cover_the_settings_of_a_broker_with_the_topics_name(history, owner, rules) -> None:
+    setting = {"resource_type": owner, "resource_name": "1", "name": "min.insync.replicas", "value": "2"}
+    history.in_zookeeper(("TopicRecord", {"name": "1", "topic_id": "1@0"}), ("ConfigRecord", setting))
+    for type_ in ("invoke", "ok"):
+        history.recorder.client(history.time_us, type_, "delete-topic", 0, "1", {})
+    history.claim()
+    history.in_quorum(MIGRATION)
+    assert history.rules() == rules
+
+
 @pytest.mark.parametrize("is_migrated", [False, True])
 @pytest.mark.parametrize("requested", ["orders", "audit"])
 def test_no_topic_is_removed_unasked_before_the_finalisation(history, is_migrated: bool, requested: str) -> None:
