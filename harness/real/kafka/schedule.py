@@ -36,7 +36,7 @@ def random_kafka_schedule(
         begin_us=min(WARM_UP_US, duration_us // 2),
         end_us=duration_us,
         fetch_timeout_us=kafka.controller_quorum_fetch_timeout_us,
-        session_timeout_us=kafka.broker_session_timeout_us,
+        session_timeout_us=kafka.zookeeper_session_timeout_us if on_zookeeper else kafka.broker_session_timeout_us,
         replica_lag_us=kafka.replica_lag_time_max_us,
         client_session_us=config.client.session_timeout_us,
         partitions=(*partitions, f"{OFFSETS_TOPIC}-0"),
