@@ -5,6 +5,7 @@ and never becomes a path. On a loopback address it accepts only loopback names a
 """
 
 import json
+import socket
 from collections.abc import Mapping
 from datetime import datetime
 from http import HTTPStatus
@@ -36,6 +37,7 @@ class StoreServer(ThreadingHTTPServer):
     def __init__(self, store: Path, host: str, port: int) -> None:
         self.store = store
         self.names = LOOPBACK if host in LOOPBACK else None
+        self.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
         super().__init__((host, port), _Handler)
 
     def runs(self) -> dict[str, Path]:

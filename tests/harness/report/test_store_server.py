@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import socket
 import threading
 from collections import Counter
 from collections.abc import Iterator
@@ -125,3 +126,12 @@ def test_a_bad_store_or_address_gives_a_one_line_error(
     assert (code, "there is no such store" in err) == (254, True)
     code, _, err = command("serve", server.store, "--port", server.server_address[1])
     assert (code, "cannot listen there" in err, err.count("\n")) == (254, True, 1)
+
+
+def test_it_listens_on_an_ipv6_address(tmp_path) -> None:
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    with StoreServer(tmp_path, "::1", 0) as serving:
+        assert serving.server_address[0] == "::1"
