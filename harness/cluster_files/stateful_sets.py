@@ -268,7 +268,8 @@ def _check_one_cluster(groups: Sequence[_Group]) -> None:
     def store(pod: Sequence[Property]) -> str:
         """Return the addresses of the pod's metadata store without domains, so that zk and zk.svc are equal."""
         values = values_of(pod)
-        return re.sub(r"\.[^:,]*|\s", "", values.get("zookeeper.connect") or values.get(_VOTERS, ""))
+        # The parts of an IP address are no domain.
+        return re.sub(r"\.(?!\d)[^:,]*|\s", "", values.get("zookeeper.connect") or values.get(_VOTERS, ""))
 
     stated = [(container.service, store(pods[0])) for container, pods in groups if store(pods[0])]
     other = next((service for service, its in stated if its != stated[0][1]), None)

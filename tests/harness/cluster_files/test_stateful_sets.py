@@ -141,3 +141,9 @@ def test_storage(write, old, new, place):
 )
 def test_what_is_not_visible_is_refused(write, old, new, words):
     assert words in refusal("--cluster-file", write(STATEFUL_SET.replace(old, new)))
+
+
+def test_two_clusters_are_told_apart_by_their_ip_addresses(write):
+    first = WITH_A_FILE.rpartition("---\n")[0].replace("zk:", "10.0.0.1:")
+    second = first.replace("10.0.0.1", "10.0.0.2").replace("bus", "tram").replace("files", "more")
+    assert "give the manifests of one cluster" in refusal("--cluster-file", write(f"{first}---\n{second}"))
