@@ -3,6 +3,10 @@
 Each *part* is one view of the cluster that many rules need, such as the committed metadata or the replicas' logs. It is
 built from the events alone, once for all checkers. The methods here answer the questions that need several parts, above
 all whether a topic may have been in deletion at some time.
+
+Moments are indexes of events in the history, such as a request's `invoked`; NOW is after all events so far.
+`metadata.created` maps a topic id to the index of its creation, and `metadata.removed` to its removal. A request with
+the outcome INFO is indeterminate, as in Jepsen.
 """
 
 from itertools import pairwise
@@ -37,11 +41,11 @@ class SharedState:
     timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
     metadata: the committed brokers, topics and partitions.
     voters: the voters of the metadata quorum.
-    branches: the metadata log of a quorum that has forgotten committed records.
+    branches: the versions of the metadata log, which forks if the quorum loses committed records.
     ledger: the replicas' logs, and the committed and lost records.
-    faults: what they affect.
-    transactions: what clients saw of them.
-    transaction_logs: their records, markers and states in the logs.
+    faults: what the injected faults affect, and when.
+    transactions: the transactions as the clients saw them.
+    transaction_logs: the transactions' records, markers and states in the logs.
     exchanges: the requests to coordinators, and their responses.
     requests: the deletions and unclean elections that administrators asked for.
 
@@ -99,7 +103,7 @@ class SharedState:
         """Return the requests that may be deleting a topic, or have deleted it.
 
         A quorum deletes with one record, so an indeterminate request has had no effect until a node has applied that.
-        In ZooKeeper it may have left a mark, which lasts and which the history does not show.
+        In ZooKeeper it may have left a znode in /admin/delete_topics, which the history does not show.
         """
         metadata = self.metadata
         requests = self.requests.deletions_of(topic, topic_id, metadata.created.get(topic_id, 0))
@@ -112,6 +116,7 @@ class SharedState:
     def _is_broker_ahead(self) -> bool:
         """Whether a broker has applied records that no controller has reported yet."""
         applied = self.timeline.all(ev.MetadataApplied)
+        # Find the node that has applied the most. In a tie, a controller wins.
         return bool(applied) and max(applied, key=lambda one: (one.end_offset, one.role != "broker")).role == "broker"
 
     def expiry_of(self, key: str, offset: int, before: int = NOW) -> ev.LogStart | None:
@@ -120,7 +125,11 @@ class SharedState:
         return next((deletion for deletion in deletions if deletion is not None and deletion.index < before), None)
 
     def started_over(self, event: ev.ReplicaEvent, offset: int) -> Cause | None:
-        """Explain that an event's replica does not know the batch at an offset, if it skipped that as a follower."""
+        """Return why an event's replica never saw the batch at an offset, or None.
+
+        A follower that is behind its leader's log start empties its log and continues from there (`LogReset`). It then
+        knows nothing of the producers of the skipped batches.
+        """
         resets = self.timeline.earlier(event.index, ev.LogReset, node=event.node, key=event.key)
         reset = next((one for one in resets if one.topic_id == event.topic_id), None)
         if reset is None or reset.log_start_offset <= offset:
@@ -172,6 +181,7 @@ class SharedState:
         is_fault = event.type == FAULT
         for name in _PARTS:
             part: Consumer = getattr(self, name)
+            # `consumes` has the names (`f`) of the events that a part wants.
             if name in self._failures or not (event.f in (part.consumes or ()) or (is_fault and part.consumes_faults)):
                 continue
             if (handler := part.handler_for(event)) is not None:
@@ -194,6 +204,7 @@ class _Removed:
         raise LookupError(self._message)
 
 
+#: The events that `last_change` counts, besides committed metadata.
 _CHANGES = (ev.LogPosition, ev.ReplicaStopped, ev.IsrEvent, ev.CoordinatorEvent, ev.ConsumerEvent)
 #: In the order in which they get an event, after the timeline.
 _PARTS = (
@@ -207,7 +218,7 @@ _PARTS = (
     "transaction_logs",
     "exchanges",
 )
-#: part -> the parts that read it, and so fail with it
+#: part -> the parts that are removed with it, because they read it
 _BUILT_ON = {
     "metadata": ("requests", "ledger", "transaction_logs"),
     "requests": ("ledger", "transaction_logs"),

@@ -1,4 +1,9 @@
-"""Describe the steps of a migration: the action, the worst single crash, and the rollback."""
+"""The texts and the JSON of `advise --migration`, which predicts a cluster's migration from ZooKeeper to KRaft.
+
+For each step they give the action, the worst single crash, and the rollback. The numbers come from simulations, as a
+`MigrationAdvice`. Its `figures_us` has the duration of each step, the `total`, and two kinds of downtime: `frozen`, in
+which metadata cannot change, and `leaderless`, the longest time for which a partition has no leader.
+"""
 
 from typing import Any, NamedTuple
 
@@ -19,6 +24,7 @@ class Step(NamedTuple):
     back: str
 
 
+#: The steps in order. The texts count them from 1, so "step 3" is `take-over`.
 WORDS = {
     "start": Step("start the controllers", "stop the controllers"),
     "enable": Step(
@@ -39,6 +45,7 @@ WORDS = {
 
 def worst(crashes: tuple[CrashEffect, ...]) -> str:
     """Describe the worst crash: "a broker crashes: partitions have no leader for 18.0 s"."""
+    # The crashes are sorted, the worst first. `downtime_us` is the longer of the two kinds of downtime.
     if not crashes or not crashes[0].downtime_us:
         return "no downtime if one node crashes"
     crash = crashes[0]
@@ -63,6 +70,7 @@ def sizes(advice: MigrationAdvice) -> str:
 
 def basis(advice: MigrationAdvice) -> str:
     """Describe how the times were obtained."""
+    # `measured` has the numbers of partitions that were simulated: the real number, or two to extrapolate from.
     if advice.measured == (advice.partitions,):
         return "from a simulation with all partitions"
     first, last = advice.measured

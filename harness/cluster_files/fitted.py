@@ -1,8 +1,12 @@
-"""Turn a description into the model's cluster: count its nodes, and fit its topics to its brokers.
+"""Turn a user's cluster into one that the simulation (the *model*) can run: count its nodes, and fit its topics.
 
 A *description* is what the user's files say: topics, and nodes as (source, properties). It is *whole* if it has all the
 nodes, as a Compose file does. Then the topics must fit those brokers. A single `server.properties` is not whole, so the
 number of brokers is inferred from the topics. Whatever is changed or assumed gets a note for the user.
+
+`read_cluster` does the first step, from the nodes' properties alone. In its result, a count that they do not show is
+None, and `combined` means that the controllers are brokers too. `given.modelled` has the values of the settings that
+are simulated. `given.remarks` are its own notes: strings whose class, such as `AboutRacks`, says what they are about.
 """
 
 from dataclasses import replace
@@ -32,6 +36,7 @@ from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID
 from fencepost.model.configuration.values import whole_number
 
+#: Kafka's default for offsets.topic.replication.factor.
 _DEFAULT_OFFSETS_REPLICATION = 3
 #: The number of brokers, and of controllers, if nothing shows it.
 _USUAL_NODES = 3
@@ -46,10 +51,13 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
     nodes = _with_real_offsets_topic(description)
     if description.is_whole:
         nodes = _within_brokers(nodes, description)
+    # `is_reported`: the settings come from running brokers instead of files, so they are known to be in effect.
     cluster = read_cluster(nodes, mode, description.release, description.is_reported)
-    # An image, a chart or an operator completes the settings, so Kafka's start-up checks do not apply to ours.
+    # Without the nodes' own properties files, only some settings are known: an image, a chart or an operator adds the
+    # rest. So a warning that Kafka would not start could be wrong.
     if not description.has_node_files:
         _drop_remarks(cluster, WouldNotStart)
+    # Warn of ephemeral storage only if a file states it, and not if it is only a default, for example.
     description.notes += [
         EphemeralStorage(f"{fact.words}; that is ephemeral storage, but the simulation keeps a disk over a restart")
         for fact in description.ephemeral
@@ -61,12 +69,13 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
             f"the model keeps the ids from {FIRST_CONTROLLER_ID} for controllers, so the run counts the brokers from 1"
         )
         cluster = replace(cluster, broker_ids=())
+    # The number of ZooKeeper servers is known, so the count from zookeeper.connect and its remarks are obsolete.
     if description.zookeepers is not None:
         _drop_remarks(cluster, AboutEnsemble)
         cluster = replace(cluster, zookeepers=description.zookeepers)
     # `read_cluster` takes a single broker for an example, and leaves the count open. Here it is the whole cluster.
     if description.is_whole and cluster.brokers is None:
-        _drop_remarks(cluster, AboutRacks)
+        _drop_remarks(cluster, AboutRacks)  # they ask for the racks of the other brokers, and there are none
         if not cluster.combined:
             return replace(cluster, brokers=1)
         count = cluster.controllers or 1
@@ -156,7 +165,8 @@ def _limited_defaults(properties: list[Property], brokers: int, notes: list[str]
             limited.append(item)
             continue
         if item.name == OFFSETS_REPLICATION and item.value == str(_DEFAULT_OFFSETS_REPLICATION):
-            continue  # Kafka's default applies; the model then reports that no group can work
+            # Stating Kafka's default is treated like leaving it out. The model then reports that no group can work.
+            continue
         notes.append(
             NoEffect(
                 f"{item.origin}: with {item.name}={item.value} Kafka cannot create a topic, because the "
@@ -190,5 +200,6 @@ def _with_placed_brokers(cluster: GivenCluster, description: Description) -> Giv
         description.notes.append(
             f"the number of brokers, {brokers}, is taken from the replicas of the topics; --brokers changes it"
         )
+    # Keep the real ids only if all are known, and all are below those that the model gives to controllers.
     has_own_ids = len(ids) == brokers and ids[-1] < FIRST_CONTROLLER_ID
     return replace(cluster, brokers=brokers, broker_ids=ids if has_own_ids else ())

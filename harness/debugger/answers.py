@@ -95,7 +95,8 @@ class Answers:
             )
 
     def faults(self) -> None:
-        """Print the run's faults in time order, with their indexes in the schedule."""
+        """Print the injected faults in time order, and then those never injected, each with its schedule index."""
+        # index in the schedule -> the fault's first event. The events come in time order, and the dict keeps it.
         injected: dict[int | None, Event] = {}
         for event in self._past.all(ev.Injected):
             injected.setdefault(event.fault, event)

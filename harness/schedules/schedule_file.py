@@ -1,11 +1,17 @@
 """Read what `--schedule` names: a hand-written file, an example in the folder `examples`, or a stored run.
 
-A file has a list of faults, or an object with that list as `faults` and optionally a `mode`. The faults may use the
-short forms of `nemesis.core.spellings`. The object may also have a `workload` and its `duration`, so that the run does
-not depend on what a seed generates.
+A file has a list of faults, or an object with that list as `faults` and optionally a `mode`. The object may also have a
+`workload` and its `duration`, so that the run does not depend on what a seed generates. Short forms such as `"at":
+"2s"` are converted to the *stored form*, `"at_us": 2000000`. That is the form of `spec.json`, the file with the whole
+input (the *spec*) of a stored run.
 
-A hand-written fault is `asked`: it is injected even if it destroys data, and the run is UNKNOWN without it. A generated
-one has `draws`, and one that no cluster survives is `beyond`. Only the spec of a run on real servers has a `target`.
+These JSON fields show where the data comes from:
+
+- `asked` is set here on a hand-written fault. It is then injected even if it destroys data, and the verdict is UNKNOWN
+  if it could not be injected.
+- `draws` marks a fault that was generated from a seed.
+- `beyond` marks a catastrophic fault, which no cluster is expected to survive.
+- `target`, at the top level, marks the spec of a run on real servers. Only its faults are used.
 """
 
 from dataclasses import replace
@@ -20,6 +26,7 @@ from fencepost.histories.store import SPEC, read_json, run_file
 from fencepost.histories.suggestions import nearest
 from fencepost.nemesis.core.spellings import stored_form, stored_times
 
+#: The fields with which a schedule replaces the generated workload and the default duration.
 _FIELDS = ("workload", "duration", "duration_us")
 #: Settings that people write into a schedule -> the option that sets them.
 _OPTIONS = {
@@ -106,6 +113,7 @@ def check_field_names(data: Any, where: str) -> None:
     for name, value in data.items():
         if is_hand_written and name not in (*_FIELDS, "faults"):
             _check_comment(name, value, where)
+        # A similar name of nearly the same length is taken for a typo, unless the right name is there too.
         for meant in nearest(name, _FIELDS):
             if meant not in data and name not in _FIELDS and abs(len(meant) - len(name)) <= 1:
                 raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")
@@ -148,6 +156,7 @@ def with_own_workload(spec: RunSpec, data: Any, where: str, duration_us: int | N
         return replace(spec, duration_us=duration_us)
     workload = read_workload(data["workload"], where, spec.shape.clients)
     workload.sort(key=lambda operation: operation["at_us"])
+    # Some faults need a dynamic quorum (KIP-853). `with_required_quorum` switches it on for them.
     return replace(with_required_quorum(spec), workload=workload, duration_us=duration_us)
 
 

@@ -1,10 +1,13 @@
-"""`--schedule` with what a run stored: its whole `spec.json`, or the list of faults copied out of it.
+"""Rebuilds a stored run for `--schedule`, from its whole `spec.json` or from the list of faults copied out of it.
 
-Both give the same run again, so that a user can take one fault out and see what it changes. The faults alone are not
-enough for that, because a seed also generates the cluster and the workload.
+The aim is the same run again, so that a user can take one fault out and see what it changes. That also needs the run's
+cluster and workload. `with_stored_run` takes them from `spec.json`. For a bare list, `with_generated_faults` generates
+them again, which gives the same run only with the same seed and options.
 
 A `RunSpec` describes a simulated run completely. Where its `workload` or its `faults` are None, they are generated from
-its seed. `excuses` is false under `--strict`, and `sources` says where each property came from.
+its seed; `workload_kind` then chooses plain or transactional clients. `bugs` are the known Kafka bugs to switch on.
+`excuses` tolerates the losses that Kafka's design allows, and is false under `--strict`. `steady` turns random
+latencies off, and `sources` says where each property came from.
 """
 
 from dataclasses import replace
@@ -55,6 +58,7 @@ def with_stored_run(
         note = f"{source}: the options describe another cluster, so this is another run with the stored faults"
         return replace(given, **changes), [note]
     # In the next two cases the cluster stays, but the stored operations no longer fit, and are generated again.
+    # First case: the options add or change a consumer property.
     if not given.consumer_properties.items() <= stored.consumer_properties.items():
         spec = _with_consumers(stored, given.consumer_properties)
         return replace(spec, **changes, workload=None), [another_run(source, "--consumer-property")]
@@ -104,6 +108,6 @@ def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], sou
 
 
 def _cluster(spec: RunSpec) -> RunSpec:
-    """Return the part of a spec that describes the cluster and its clients."""
+    """Return the spec with fixed values for all but the cluster and its clients, so that `==` compares only those."""
     blank = replace(spec, seed=0, duration_us=1, bugs=(), excuses=True, steady=False, sources={})
     return replace(blank, workload=None, faults=None, workload_kind="")

@@ -1,4 +1,9 @@
-"""Reads `spec.json`, which has all the input of a simulated run. It is the inverse of `RunSpec.to_data`."""
+"""Reads `spec.json`, which has all the input of a simulated run. It is the inverse of `RunSpec.to_data`.
+
+Users edit this file, so every field is checked. `reader.take(name, check, default)` returns one field, which is
+required if it has no default. `whole(1)` accepts an integer of at least 1, and `texts` an object of strings.
+`reader.finish()` refuses the fields that were not taken. `where` names the file in error messages.
+"""
 
 from dataclasses import replace
 from typing import Any
@@ -29,6 +34,7 @@ from fencepost.model.configuration.shape import Shape
 
 def spec_from_data(data: Any, where: str) -> RunSpec:
     """Read a spec. Raises InputError for a field that is missing, unknown or out of range."""
+    # Only the spec of a run on real servers has a `target`: the system that it tested.
     if isinstance(data, dict) and "target" in data:
         raise InputError(
             f"{where}: a run on real servers cannot be replayed, because it is not deterministic; "
@@ -42,30 +48,38 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
     spec = RunSpec(
         seed=reader.take("seed", whole(0)),
         mode=mode,
+        # The set of defaults for the settings that the spec does not give.
         profile=reader.take("profile", one_of(PROFILES), "campaign"),
         shape=shape,
-        duration_us=reader.take("duration_us", whole(1), 0),
+        duration_us=reader.take("duration_us", whole(1), 0),  # 0 selects the default duration
         properties=reader.take("properties", texts, {}),
         topic_config=reader.take("topic_config", texts, {}),
+        # For the ZooKeeper-based consumers before Kafka 0.9. Current ones have `consumer_properties`.
         consumer_config=reader.take("consumer_config", texts, {}),
         zookeeper_properties=reader.take("zookeeper_properties", texts, {}) if mode in ON_ZOOKEEPER else {},
         bugs=tuple(reader.take("bugs", list_of_texts, [])),
+        # Whether the losses that Kafka's design allows are tolerated.
         excuses=reader.take("excuses", is_a(bool, "true or false"), True),
+        # If one of these two is null, it is generated from the seed.
         workload=reader.take("workload", is_a((list, type(None)), "a list or null"), None),
         faults=reader.take("faults", is_a((list, type(None)), "a list or null"), None),
+        # Whether every latency is its minimum instead of random.
         steady=reader.take("steady", is_a(bool, "true or false"), False),
+        # The file or option from which each property came.
         sources=reader.take("sources", texts, {}),
         producer_properties=reader.take("producer_properties", texts, {}),
         consumer_properties=reader.take("consumer_properties", texts, {}),
         assignments=reader.take("assignments", is_a(dict, "an object"), {}),
     )
     reader.finish()
+    # Expand hand-written short forms, such as "at": "2s".
     spec = in_stored_form(spec, where)
     check_spec(spec, where)
     return spec
 
 
 def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
+    """Read the numbers, ids and racks of the nodes. A count that the mode does not have is refused as unknown."""
     reader = FieldReader(data, where, "shape")
     default = Shape()
     brokers = reader.take("brokers", whole(1), default.brokers)

@@ -1,4 +1,9 @@
-"""How Fencepost's own threads wait on a clock that jumps."""
+"""How Fencepost's own threads wait on a clock that jumps.
+
+With `--skip-waits`, the run's clock jumps to the next deadline whenever all threads sleep. Python's timeouts would
+still count real time. So a thread registers its deadline as an *alarm*, and waits without a timeout. The thread that
+moves the clock jumps no further than `next_ns`, and then calls `ring`. NEVER is later than any other time.
+"""
 
 import contextlib
 import threading
@@ -30,7 +35,7 @@ class Alarms:
                 self._due_ns.pop(ring, None)
 
     def next_ns(self) -> int:
-        """Return when the first is due."""
+        """Return when the first alarm is due, or NEVER if there is none."""
         with self._lock:
             return min(self._due_ns.values(), default=NEVER)
 
@@ -63,6 +68,7 @@ class AlarmEvent(threading.Event):
     def wait(self, timeout: float | None = None) -> bool:
         if timeout is None or self._alarms.is_closed:
             return super().wait(timeout)
+        # Each waiter has its own event, because its timeout must not wake the others.
         self._waiting.append(is_over := threading.Event())
         try:
             with self._alarms.after(timeout, is_over.set):

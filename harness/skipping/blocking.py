@@ -1,6 +1,11 @@
 """Decides whether the clock may jump past what a process waits for.
 
-A wait is understood if the library has booked it, or if it has no timeout and only a thread of the run can end it.
+With `--skip-waits`, the clock of the tested programs jumps to the next deadline whenever all their threads sleep. A
+preloaded C library replaces libc's waits, and *books* each one: it writes the deadline to shared memory. There, in
+`process.task`, it also counts the kernel's timers, and the `questions`: unanswered requests to servers outside the run.
+
+A jump is safe only if every wait is *understood*: the library has booked it, or it has no timeout and only a thread of
+the run can end it. To see the latter, `thread.call()` reads the system call's number and arguments from /proc.
 """
 
 import os
@@ -17,7 +22,12 @@ _TIMER_SLACK_NS = 50_000_000
 
 
 class _Kind(Enum):
-    """What decides whether a system call waits only for the run."""
+    """What decides whether a system call waits only for the run.
+
+    NOTHING: it never has a timeout.
+    FILE: the kind of file in its first argument decides.
+    THIRD_ARGUMENT, FOURTH_ARGUMENT: this argument points to the timeout, and must be NULL.
+    """
 
     NOTHING = auto()
     FILE = auto()
@@ -40,6 +50,7 @@ _CALLS: dict[_Kind, dict[str, tuple[int | None, int | None]]] = {
         "recvmsg": (47, 212),
     },
 }
+#: A call's number on this machine, as /proc prints it -> its kind.
 _KINDS = {
     str(number).encode(): kind
     for kind, calls in _CALLS.items()
@@ -47,6 +58,7 @@ _KINDS = {
     for machine, number in zip(MACHINES, numbers, strict=True)
     if machine == platform.machine()
 }
+#: Files that do not become ready just because time passes.
 _QUIET_FILES = ("pipe:", "anon_inode:[eventfd]", "anon_inode:[signalfd]", "anon_inode:inotify")
 
 
@@ -58,6 +70,7 @@ def why_real_time(process: Process, now_ns: int) -> str | None:
         return f"{process.name} waited for a server on {server}"
     if task.timers > 0 and now_ns - _TIMER_SLACK_NS < task.timers_end_ns and _is_alive(process):
         return f"{process.name} had set a timer of the kernel"
+    # It has not run since its waits were last understood, so they are the same.
     if process.cpu_ns == process.understood_cpu_ns:
         return None
     unbooked = [thread for thread in process.threads.values() if not thread.is_booked]
@@ -78,6 +91,7 @@ def unknown_call(thread: Thread, has_socket_timeout: bool = False) -> str | None
     if _KINDS.get(number) is _Kind.FILE:
         file = _file_name(thread.pid, int(arguments[0], 16))
         is_quiet = file.startswith(_QUIET_FILES) or (file.startswith("socket:") and not has_socket_timeout)
+        # Fencepost's own standard input is written from outside the run.
         if is_quiet and file != _file_name(os.getpid(), 0):
             return None
     if number == b"running" or thread.state() != ASLEEP or thread.is_booked or thread.call() != call:
@@ -87,6 +101,7 @@ def unknown_call(thread: Thread, has_socket_timeout: bool = False) -> str | None
 
 @lru_cache(maxsize=1024)
 def _is_endless(call: bytes) -> bool:
+    """Whether the call's number and arguments alone show that it has no timeout."""
     number, *arguments = call.split() or [b""]
     match _KINDS.get(number):
         case _Kind.THIRD_ARGUMENT:
@@ -110,6 +125,6 @@ def _is_alive(process: Process) -> bool:
 
 
 def _lacks_library(process: Process) -> bool:
-    """One that does not sleep may be about to load it."""
+    """Whether it sleeps without having mapped the clock's memory. One that still runs may be about to map it."""
     is_asleep = any(thread.state() == ASLEEP for thread in process.threads.values())
     return is_asleep and f"memfd:{NAME}".encode() not in read_proc(f"{process.pid}/maps")

@@ -1,6 +1,12 @@
-"""Moves the clock of one run. The cluster's thread does that while it waits, so its own work takes no time.
+"""The clock of `--skip-waits`, which saves the time that a tested application spends asleep.
 
-- If a wait is not understood, or another server owes an answer, the clock runs at the real rate.
+A preloaded C library puts each program *on the clock*: it reads the time from shared memory, the *page*, and *books*
+each wait by writing its deadline there. A wait is *understood* if it is booked, or if only a thread of the run can end
+it. The deadlines of Fencepost's own threads are *alarms*.
+
+The simulated cluster's thread moves the clock while it waits in `select`, so its own work takes no time:
+
+- If a wait is not understood, or a server outside the run owes an answer, the clock runs at the real rate.
 - Otherwise, while a thread can run, it follows the CPU time of the threads. So waiting for a CPU takes no time.
 - When all sleep, it jumps to the next deadline. Bytes on loopback wake their reader as they are sent.
 """
@@ -39,7 +45,7 @@ class SkippingClock(Clock):
 
     library: the path of the compiled library.
     real_rate_ns: for how long it has run at the real rate, by the reason.
-    mark: the variable that every command of the run must have, even one that is not put on the clock.
+    mark: the environment variable that every command of the run must have, even one that is not put on the clock.
     """
 
     def __init__(self, library: str) -> None:
@@ -88,6 +94,7 @@ class SkippingClock(Clock):
 
     @contextlib.contextmanager
     def limiting(self, connection: socket.socket, timeout_s: float) -> Iterator[None]:
+        """Raise TimeoutError if the block lasts this long. A socket's own timeout would count real time."""
         is_late = threading.Event()
 
         def give_up() -> None:
@@ -105,14 +112,17 @@ class SkippingClock(Clock):
         return self._mover.move(selector, self.monotonic_ns() + round(timeout_s * 1e9))
 
     def with_clock(self, variables: Mapping[str, str]) -> Mapping[str, str]:
+        """Return these environment variables with those that put a program on the clock."""
         others = variables.get("LD_PRELOAD", os.environ.get("LD_PRELOAD"))
         return {**variables, **self.mark, "LD_PRELOAD": ":".join(filter(None, (others, self._library)))}
 
     def on_port(self, number: int) -> None:
+        """Note a port of the simulated cluster, so that the library does not take it for a server outside the run."""
         if (page := self._page) is not None:
             page.ports[number] = Port.OF_CLUSTER
 
     def on_connection(self, connection: socket.socket) -> None:
+        """Note an accepted connection. While a client that is not on the clock is connected, it must not jump."""
         if (mover := self._mover) is not None:
             with contextlib.suppress(OSError):
                 mover.strangers[connection] = connection.getpeername()[1]
@@ -129,6 +139,11 @@ class SkippingClock(Clock):
 
 
 def _now_ns(page: Page) -> int:
+    """Return the clock's monotonic time.
+
+    `floor_ns` is how far Fencepost has moved it, and `latest_ns` the latest time that a program has read. At the real
+    rate it is `lead_ns` ahead of the machine's clock; otherwise that field is NEVER.
+    """
     lead_ns = page.lead_ns
     now_ns: int = max(page.floor_ns, page.latest_ns, 0 if lead_ns == NEVER else time.monotonic_ns() + lead_ns)
     return now_ns
@@ -138,7 +153,7 @@ class _Mover:
     """Chooses the rate of the clock, and ends the waits that are due.
 
     strangers: the connections that are not known to come from a program on the clock, each with the client's port.
-    owes_answer: whether a call through a proxy is under way.
+    owes_answer: whether a call to a dependency, such as a database, is under way.
     is_ending: the clock must not jump any more.
     """
 
@@ -149,7 +164,7 @@ class _Mover:
         self.is_ending = False
         #: Why the clock runs at the real rate, or None.
         self._reason: str | None = None
-        #: In real time.
+        #: In real time: the last `_account`, the last examination of the waits, and the last work or idle moment.
         self._looked_ns = self._reviewed_ns = self._moved_ns = time.monotonic_ns()
         self._cpu_ns = self._own_cpu_ns = 0
         #: The machine's newest thread when the list of ours was last known to be complete.
@@ -210,7 +225,11 @@ class _Mover:
         return True
 
     def _wake(self, sleepers: list[tuple[int, Thread]], now_ns: int) -> None:
-        """Wake the programs' threads that are due."""
+        """Wake the programs' threads that are due.
+
+        A single one may then skip its own waits, up to `alone_until_ns`. The library resets that field to 0 at any call
+        that could wake another thread.
+        """
         due = [(due_ns, thread) for due_ns, thread in sleepers if due_ns <= now_ns]
         self._page.alone_until_ns = 0
         if len(due) == 1:
@@ -241,6 +260,7 @@ class _Mover:
         if threads.is_busy():
             return False
         newest_id = threads.newest_id()
+        # Some thread has started on the machine. `find` returns whether the run's threads have changed.
         if newest_id != self._newest_id and threads.find():
             return False
         reason = self._why_real_time() or self._why_leader_waits()
@@ -256,6 +276,7 @@ class _Mover:
         return True
 
     def _review(self) -> None:
+        """Decide again whether the clock must run at the real rate, without waiting until all threads sleep."""
         self._reviewed_ns = self._looked_ns
         if self.threads.newest_id() != self._newest_id:
             self.threads.find()
@@ -274,16 +295,19 @@ class _Mover:
         if now_ns < page.contact_ns + _CONTACT_NS:
             return "a program talked to another server"
         for connection, port in list(self.strangers.items()):
+            # The library marks the ports from which its programs connect. A closed socket has the number -1.
             if page.ports[port] != Port.OF_CLIENT and connection.fileno() >= 0:
                 return "a client was connected that is not on the clock"
             del self.strangers[connection]
         return None
 
     def _why_leader_waits(self) -> str | None:
+        """Return a reason if the thread that created the clock is in a wait that real time may end."""
         leader = self.threads.leader
         return _OWN_WAIT if leader is not None and unknown_call(leader) else None
 
     def _set_reason(self, reason: str | None) -> None:
+        """Switch to the real rate, or back for None. The clock continues from its current time."""
         if (reason is None) != (self._reason is None):
             now_ns = self._page.floor_ns = _now_ns(self._page)
             self._page.alone_until_ns = 0

@@ -1,22 +1,38 @@
-"""The memory that Fencepost shares with the library. `native/clock.h` has the same constants and layout."""
+"""The shared memory that holds the clock of `--skip-waits`. `native/clock.h` has the same constants and layout.
+
+A test of a real application mostly waits for timeouts. To save that time, its programs get a clock that Fencepost moves
+to the next deadline whenever all of them sleep. *The library* is the C code in `native`. It is loaded into each program
+with LD_PRELOAD, and replaces libc's functions that read the time or wait. Such a program is *on the clock*.
+
+The library reads the time from this memory, and writes there until when each thread sleeps. It also notes what still
+runs in real time: the kernel's timers, and *other servers*, such as a database that is not on the clock. A jump while
+such a server prepares its response would cause a false timeout.
+"""
 
 import ctypes
 import mmap
 import os
 from enum import IntEnum
 
+#: The largest int64: no deadline.
 NEVER = 2**63 - 1
-#: A real-time signal that no common runtime uses.
+#: Fencepost ends a thread's wait with this real-time signal, which no common runtime uses.
 WAKE_SIGNAL = 57
 #: The largest `pid_max` of Linux. Only the entries in use take memory.
 _MOST_TASKS = 1 << 22
-#: The variable with the page's path, and the page's name in the memory map of a process.
+#: The environment variable with the page's path, and the page's name in the memory map of a process.
 VARIABLE, NAME = "FENCEPOST_CLOCK", "fencepost-clock"
 _MFD_CLOEXEC = 1
 
 
 class Port(IntEnum):
-    """Who has a TCP port. The servers and clients are programs on the clock."""
+    """Who has a TCP port. That shows whether both ends of a connection are on the clock.
+
+    OUTSIDE: the default. A server on this port runs in real time.
+    OF_CLUSTER: Fencepost listens on it for the simulated Kafka cluster.
+    OF_SERVER: a program on the clock listens on it, such as the application's own HTTP server.
+    OF_CLIENT: from this port, a program on the clock has connected to one of those two.
+    """
 
     OUTSIDE = 0
     OF_CLUSTER = 1
@@ -27,12 +43,15 @@ class Port(IntEnum):
 class Task(ctypes.Structure):
     """What the library notes under the id of a thread. All but the first field are about a whole process.
 
+    Those are stored under the process's id, which is also the id of its main thread.
+
     due_ns: the end of the thread's wait, or NEVER; 0 if it is in no wait of the library.
     timers_end_ns: when the last of its timers in the kernel expires.
     timers: how many of those were set and not cancelled.
-    questions: on how many connections to other servers it has written, and not read since.
+    questions: on how many connections to other servers it has written, and not read since. Each counts as a
+        request without a response yet, so the clock must not jump.
     asked_port: the port of the last such server; 0 for a Unix socket.
-    has_socket_timeout: it has set SO_RCVTIMEO or SO_SNDTIMEO.
+    has_socket_timeout: it has set SO_RCVTIMEO or SO_SNDTIMEO, which the kernel counts in real time.
     """
 
     _fields_ = (
@@ -45,13 +64,13 @@ class Page(ctypes.Structure):
     """The clock. Its monotonic time is the latest that the first three fields give.
 
     floor_ns: how far Fencepost has moved it.
-    latest_ns: the last reading of a program.
+    latest_ns: the latest time that a program has read. The clock must not go back behind it.
     lead_ns: while it runs at the real rate, how far it is ahead of the machine's clock; otherwise NEVER.
     epoch_ns: the wall clock minus the monotonic one.
     contact_ns: when a program last wrote to another server, or read from one.
-    alone_until_ns, alone_tid: up to this time, this thread may move the clock itself; see `native/alone.c`.
-    ports: a `Port` for each number.
-    tasks: a `Task` for each id.
+    alone_until_ns, alone_tid: up to this time, this thread may move the clock itself, because all others sleep.
+    ports: a `Port` for each port number.
+    tasks: a `Task` for each thread id.
     """
 
     _fields_ = (

@@ -1,4 +1,9 @@
-"""Whether waits can be skipped on this machine. A self-test checks what the library assumes of libc and the kernel."""
+"""Whether waits can be skipped on this machine. A self-test checks what the library assumes of libc and the kernel.
+
+With `--skip-waits`, a C library is preloaded into the tested programs. It gives them a clock that jumps to the next
+deadline whenever all their threads sleep; a signal then wakes the thread that is due. During a wait whose end is not
+known, the clock runs at the real rate instead. The self-test is a program that waits for 200 s on that clock.
+"""
 
 import os
 import platform
@@ -27,7 +32,7 @@ libc.pthread_mutex_lock(mutex)
 error = libc.pthread_cond_timedwait(condition, mutex, (ctypes.c_long * 2)(int(began) + 201))
 print(error == errno.ETIMEDOUT and 200 <= time.time() - began < 210)
 """
-#: The self-test fails after this time on its clock, or at the real rate.
+#: The self-test fails after 300 s on its clock, or after 2 s in which the clock could not jump.
 _MOST_NS, _MOST_REAL_RATE_NS = 300_000_000_000, 2_000_000_000
 
 
@@ -66,6 +71,7 @@ def _self_test(path: str) -> str | None:
         selector.register(process.stdout, selectors.EVENT_READ)
         end_ns = time.monotonic_ns() + _MOST_NS
         try:
+            # `select` moves the clock, by up to 2 s or until the program prints. `real_rate_ns` counts by reason.
             while clock.monotonic_ns() < end_ns and not clock.select(selector, 2):
                 if clock.real_rate_ns.total() > _MOST_REAL_RATE_NS:
                     return f"in the self-test, {clock.real_rate_ns.most_common()[0][0]}"

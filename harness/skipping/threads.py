@@ -1,4 +1,9 @@
-"""Finds the processes and threads of a run in /proc, and tells whether any of them can run."""
+"""Finds the processes and threads of a run in /proc, and tells whether any of them can run.
+
+With `--skip-waits`, the run's clock jumps to the next deadline when none can. *The library* is C code that is preloaded
+into the tested programs. It replaces libc's waits, and writes each thread's deadline to shared memory, as
+`page.tasks[tid].due_ns`; that is 0 outside such a wait. When the clock gets there, `wake` ends the wait with a signal.
+"""
 
 import contextlib
 import ctypes
@@ -59,6 +64,7 @@ class Thread:
     def state(self) -> bytes:
         """Return the letter of its state."""
         try:
+            # The file begins with "id (name) state", which fits into 40 bytes.
             return os.pread(self._stat, 40, 0).rpartition(b") ")[2][:1]
         except OSError:
             return GONE
@@ -85,7 +91,7 @@ class Process:
 
     task: what the library notes about it.
     cpu_ns: the CPU time that it had used at the last look.
-    understood_cpu_ns: that time when its waits were last understood. They cannot change unless it runs.
+    understood_cpu_ns: that time when its waits were last found safe to skip. They cannot change unless it runs.
     """
 
     pid: int
@@ -171,7 +177,7 @@ class RunThreads:
         return sum([_cpu_ns(tid, _OF_THREAD) for tid in self._own.threads])
 
     def sleepers(self) -> Iterator[tuple[int, Thread]]:
-        """Yield the threads that are yet to be woken, each after its deadline."""
+        """Yield (deadline, thread) for each thread that is yet to be woken."""
         for thread in self._of_programs:
             if (due_ns := thread.task.due_ns) and due_ns != thread.woken_for_ns:
                 yield due_ns, thread
@@ -190,10 +196,12 @@ class RunThreads:
         os.close(self._load)
 
     def _suspect(self, thread: Thread) -> None:
+        """Move a thread that is probably busy to the front, so that `is_busy` reads few files."""
         self._all.remove(thread)
         self._all.insert(0, thread)
 
     def _sort_in(self, pid: int) -> None:
+        """Decide whether a new process belongs to the run. If that is not clear yet, the next `find` tries again."""
         if not (fields := read_proc(f"{pid}/stat").rpartition(b") ")[2].split()):
             return
         parent, group, session = map(int, fields[1:4])

@@ -27,7 +27,7 @@ class Sources(NamedTuple):
     """The application's source files, as far as a replay must know them.
 
     digest: a hash of the files' names and contents.
-    libraries: those of `_LIBRARIES` that they import.
+    libraries: the slow libraries to load before the fork: those of `_LIBRARIES` that every service imports.
     """
 
     digest: str
@@ -35,11 +35,15 @@ class Sources(NamedTuple):
 
 
 def read_sources(deployment: Deployment, directory: Path = Path()) -> Sources:
-    """Read the sources of all services. Their description counts as one if it comes from a file."""
+    """Read the sources of all services.
+
+    The hash also covers the deployment's description, unless that is a single command that comes from no file.
+    """
     commands = [service.command for service in deployment.services]
     each = [_of_command(one.words_with({}), directory / (one.directory or "")) for one in commands]
     if deployment.file is None and len(each) == 1:
         return each[0]
+    # `store` is only the folder for the results, so it must not change the hash.
     described = repr((each, replace(deployment, store=Path()), deployment.command_lines()))
     libraries = [name for name in _LIBRARIES if all(name in one.libraries for one in each)]
     return Sources(hashlib.sha256(described.encode()).hexdigest()[:16], tuple(libraries))

@@ -3,7 +3,7 @@
 *EpochFencing.* It covers these cases:
 
 - Accepted requests. The leader epoch and the group generation must equal those of the receiver: an older sender is a
-  zombie, and a newer one knows a later leader (KIP-320). Partition, broker and controller epochs must not be older.
+  zombie, and a newer one knows a later leader (KIP-320). Producer, broker and controller epochs must not be older.
   Example: broker 11 leads orders-0 in epoch 3, and counts a fetch that was sent in epoch 1 (KAFKA-7395).
 - Static members. After a new member has taken over an instance id, every request of the old member must fail with
   FENCED_INSTANCE_ID. Otherwise the old member rejoins and evicts the new one (KIP-345).
@@ -11,13 +11,18 @@
   ISR member has a stale broker epoch (KIP-903). An accepted heartbeat has the registered broker epoch. An earlier
   incarnation gets STALE_BROKER_EPOCH before any other error (KIP-380). A new incarnation cannot register while the
   session of the previous one is alive.
-- Order. Within a process these never decrease: the partition epoch and leader epoch of a partition (with the same topic
-  id), the broker's own epoch, and the epoch in which a controller writes. Example: a new controller resends its state,
-  and broker 2, already the leader in epoch 4, starts epoch 4 again (KAFKA-1188).
+- Order. Within a process these never decrease: the partition epoch of a partition (with the same topic id), the
+  broker's own epoch, and the epoch in which a controller writes.
 
-*EpochFencing.* An epoch that is null or negative was not sent, and is not checked. The exception is a ZooKeeper-mode
-controller that sends no broker epoch: the checker then uses the receiver's last registration that this controller has
-read (KIP-380).
+*EpochFencing.* A request's epoch that is null or negative was not sent, and is not checked, except in a heartbeat. If a
+ZooKeeper-mode controller sends no broker epoch, the checker uses the receiver's last registration that this controller
+has read (KIP-380).
+
+*LeaderEpochMonotone.* Example: a new controller resends its state, and broker 2, already the leader in epoch 4, starts
+epoch 4 again.
+
+In an event, `local_*` and `current_*` are the receiver's epochs, and the others are the request's. `compared` counts a
+check, so that the result can show whether a rule was tested.
 """
 
 from types import MappingProxyType
@@ -77,7 +82,7 @@ class EpochFencing(BaseChecker):
         self._roles: dict[int, dict[tuple[str, str], tuple[int, int]]] = {}
         #: controller epoch -> broker -> (broker epoch, event index), as that controller last read it from ZooKeeper
         self._broker_lists: dict[int | None, dict[int, tuple[int, int]]] = {}
-        #: controller epoch -> the event of its claim
+        #: controller epoch -> the index of the event in which a controller took that epoch in ZooKeeper
         self._claims: dict[int | None, int] = {}
 
     @handles()
@@ -222,6 +227,7 @@ class EpochFencing(BaseChecker):
     def _on_registration(self, event: ev.BrokerRegistration) -> None:
         silent_us = event.previous_silent_us
         self.compared(EPOCH_FENCING)
+        # The field is set only if the previous incarnation was replaced before its session had expired.
         if event.error is None and silent_us is not None:
             self.report(
                 EPOCH_FENCING,
@@ -244,6 +250,7 @@ class EpochFencing(BaseChecker):
 
     @handles()
     def _on_role(self, event: ev.LeaderStart | ev.FollowerStart) -> None:
+        """Report a leader epoch that is started twice. `_check_order` reports one that decreases."""
         epoch, what = event.leader_epoch, (event.key, event.topic_id)
         roles = self._roles.setdefault(event.node, {})
         known = roles.get(what)

@@ -4,6 +4,11 @@ A *promise* is a message on which other nodes rely: a vote, an accepted epoch, a
 producer ids. Its event says `what` kind it is, the `promised` value, and the `durable` value that the node's disk had
 at that moment.
 
+Votes and the "fetch offset", with which a follower acknowledges records, belong to KRaft. In ZooKeeper's protocol Zab,
+a follower or observer (a *learner*) first stores a new leader's epoch as its "accepted epoch". When it has that
+leader's history, it stores it as its "current epoch". `compared` counts a check of a rule, and `skip` one that was not
+possible.
+
 *DurableBeforePromised.* Example: a learner acknowledges epoch 5 while the fsync of its accepted epoch is still running.
 
 *PromiseKept.* Example: a voter votes in epoch 5, becomes a follower, and writes its state file without the vote. Or a
@@ -68,6 +73,7 @@ class Promises(BaseChecker):
         self._votes: dict[int | None, _Vote] = {}
         #: ZooKeeper server -> its last promise of an accepted epoch
         self._accepted: dict[int | None, ev.Promise] = {}
+        #: kind of promise -> all such promises so far; each has a range [first, end) of ids
         self._producer_ids: dict[str, list[ev.Promise]] = {what: [] for what in _PRODUCER_IDS}
 
     @handles()
@@ -76,6 +82,7 @@ class Promises(BaseChecker):
 
     @handles()
     def _on_disk_lost(self, event: ev.DiskLost) -> None:
+        # The key names the lost file. These two hold the KRaft vote and ZooKeeper's accepted epoch.
         if event.wiped and event.key in ("quorum-state", "zookeeper-accepted-epoch"):
             forgotten = self._votes.pop(event.node, None), self._accepted.pop(event.node, None)
             if any(forgotten):
@@ -89,6 +96,7 @@ class Promises(BaseChecker):
             return
         durable = event.durable
         self.compared(DURABLE)
+        # A vote must be on disk exactly. An epoch or an offset is also covered by a later one.
         is_durable = durable == promised if what == "vote" else durable >= promised
         if not is_durable:
             details = Details(metadata_offsets=(promised,)) if what == "fetch offset" else NO_DETAILS
@@ -102,10 +110,12 @@ class Promises(BaseChecker):
 
     @handles()
     def _on_raft_state(self, event: ev.RaftState) -> None:
+        """Check that a KRaft node's new epoch and vote are on disk, and that it keeps its vote within an epoch."""
         if event.durable is None:
             return
         state, epoch = event.state, event.leader_epoch
         durable_epoch, durable_vote = event.durable
+        # A leader or a candidate has voted for itself.
         vote = event.node if state in ("leader", "candidate") else event.voted
         self.compared(DURABLE)
         if durable_epoch < epoch or (durable_epoch == epoch and vote not in (None, durable_vote)):
@@ -128,6 +138,8 @@ class Promises(BaseChecker):
 
     @handles()
     def _on_truncation(self, event: ev.RaftTruncate) -> None:
+        """Check that a KRaft follower keeps the records that it has fetched in its current epoch."""
+        # The last change of the log since the node's process started.
         append = self.state.timeline.last_of_process(event.index, ev.RaftAppend, ev.RaftTruncate, node=event.node)
         end_offset = event.end_offset
         self.compared(KEPT)
@@ -144,6 +156,7 @@ class Promises(BaseChecker):
             )
 
     def _check_accepted(self, event: Event, epoch: int, did: str) -> None:
+        """Report a ZooKeeper server whose `epoch` is below the last that it accepted. `did` is for the message."""
         promise = self._accepted.get(event.node)
         if promise is None:
             return

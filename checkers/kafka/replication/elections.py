@@ -1,13 +1,18 @@
 """ElectionIsClean: the controller elects a replica outside the ISR only if it was told to.
 
+The checker follows the committed metadata, `state.metadata`, whose `changes` are those of the current event. A new
+leader is legal if `may_elect` holds: it was in the ISR or an eligible leader replica (ELR). Otherwise one of the
+exceptions below must apply. A partition's `key` is `orders-0`; its `name` also has the topic id.
+
 *ElectionIsClean.* Example: the ISR of orders-0 is [1], and broker 1 shuts down. The controller elects broker 2. No
 other rule notices that, unless broker 2 lacks a committed record just then.
 
 *ElectionIsClean.* Kafka also elects an eligible leader replica, the last known leader if there is no other candidate
 (KIP-966), and a replica whose entry into the ISR completes a reassignment.
 
-*ElectionIsClean.* A request without an answer allows every later unclean election of its partition. The setting still
-allows a partition's first change after it is switched off. A change that skips or lowers an epoch is not checked.
+*ElectionIsClean.* An unanswered request for an unclean election allows all later unclean elections of its partition.
+`unclean.leader.election.enable` still allows a partition's first change after it is switched off. A change that skips
+or lowers an epoch is not checked.
 """
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -64,6 +69,7 @@ class Elections(BaseChecker):
         key, leader = key_of(name), election.leader
         if before.may_elect(leader) or name in self._may_be_unclean or self._is_last_resort(name, before, leader):
             return
+        # The clients' requests for an unclean election: one that was under way, and earlier ones without an answer.
         certain, indeterminate = self.state.requests.unclean_election(key, election)
         if certain is not None or indeterminate or self._is_joining(key, before, election):
             return
@@ -81,6 +87,7 @@ class Elections(BaseChecker):
         """Whether it was the last known leader, and no candidate is left. The same batch may remove the last one."""
         view = self.state.metadata
         assert view.changes is not None
+        # The brokers that this batch of records has unregistered, or registered again after a restart.
         lost = [one.broker for one in view.changes.brokers if one.after is None or one.is_new_incarnation]
         candidates = set(filter(before.may_elect, view.partitions.get(name, before).replicas))
         return leader in before.last_known_elr and candidates.issubset(lost)
@@ -93,6 +100,10 @@ class Elections(BaseChecker):
 
 
 def _is_election(before: PartitionMetadata, after: PartitionMetadata) -> bool:
-    """Whether one decision gave the partition another leader. The rollback of a migration restores an old one."""
+    """Whether one decision gave the partition another leader.
+
+    Both epochs must rise by exactly one. A larger step may hide a change of the ISR. A step back is no election either:
+    the rollback of a migration restores an old leader.
+    """
     is_next = (after.leader_epoch, after.partition_epoch) == (before.leader_epoch + 1, before.partition_epoch + 1)
     return is_next and after.leader not in (NO_LEADER, before.leader)

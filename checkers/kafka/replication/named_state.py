@@ -1,4 +1,8 @@
-"""Checks that what the committed metadata names exists. The rules that compare logs say nothing about a missing one.
+"""Checks that each replica, leader and coordinator in the committed metadata really exists on its broker.
+
+The rules that compare logs would not notice a missing one. A partition's `key` is `orders-0`; its `name`, or
+`identity`, also has the topic id. `compared` counts a check, and `withdraw` takes it back with the reason why it could
+not be made. `is_new` keeps a violation from being reported twice.
 
 *NamedStateExists.* Example: broker 2 obeys an old StopReplica and deletes its log of orders-0. The metadata still lists
 it as a replica and in the ISR, and no client writes to the partition.
@@ -68,6 +72,7 @@ class NamedState(BaseChecker):
 
     @property
     def has_pending_checks(self) -> bool:
+        """Whether `finish` has yet to run, or the metadata has a partition of which this checker saw no state."""
         return self.is_applicable and not (
             self._has_finished and self._versions.keys() >= self.state.metadata.partitions.keys()
         )
@@ -100,6 +105,7 @@ class NamedState(BaseChecker):
         return super().finish()
 
     def _check_deletion(self, deletion: ev.ReplicaStopped) -> None:
+        """Report a deleted log, unless the metadata removes that replica in the same leader epoch or a later one."""
         name, broker = identity(deletion.key, deletion.topic_id), deletion.node
         if name not in self.state.metadata.partitions:
             self.withdraw(EXISTS, DELETED_TOPIC)
@@ -108,6 +114,7 @@ class NamedState(BaseChecker):
         if not versions:
             self.withdraw(EXISTS, NOT_YET_DUE)
         elif not any(_is_leaving(state, broker) for state, _ in versions) and self.is_new(name, broker):
+            # The message shows the last of these states before the deletion, or else the first one after it.
             state, shown = next((one for one in reversed(versions) if one.event.index < deletion.index), versions[0])
             self.report(
                 EXISTS,
@@ -118,6 +125,7 @@ class NamedState(BaseChecker):
             )
 
     def _check_final_state(self, end: ev.QuietEnd) -> None:
+        """Check every replica at the end of the recovery period. The event `end` has a dump of the nodes' states."""
         brokers = {int(node): final_state.read(final_state.Server, data).broker for node, data in end.nodes.items()}
         for name, state in self.state.metadata.partitions.items():
             for node in state.replicas:
@@ -143,12 +151,14 @@ class NamedState(BaseChecker):
         events = timeline.earlier(NOW, ev.LogOpened, ev.ReplicaStopped, node=node, key=key_of(name))
         last = next((one for one in events if identity(one.key, one.topic_id) == name), None)
         is_open = isinstance(last, ev.LogOpened) and timeline.following(last, ev.NodeStopped) is None
+        # Only a ZooKeeper-mode broker has a `cache`. Old histories have no list of `logs`.
         return is_open and (broker.cache is not None or broker.logs is None or name in broker.logs)
 
     def _missing_role(self, name: str, state: PartitionMetadata, node: int) -> str | None:
         """Return the words for a leader that does not lead or has not loaded its partition, or else None."""
         if node != state.leader:
             return None
+        # The ledger has what the brokers themselves did, as opposed to what the metadata says.
         partition = self.state.ledger.partitions.get(name)
         if partition is None or node not in partition.leaders or not partition.leaders[node].running:
             return "did not lead"
@@ -168,6 +178,7 @@ class NamedState(BaseChecker):
         changed_us = max(self._versions[name][-1].event.time_us, self.state.faults.healthy_since([node]))
         if changed_us > end.time_us - GRACE_US:
             return NOT_YET_DUE
+        # Permanent faults may have left the quorum without a majority, or a coordinator's partition unavailable.
         survivors = Survivors(self.header, self.state)
         return survivors.no_majority().reason or (
             survivors.unavailable(key_of(name)).reason if topic_of(name) in _COORDINATORS else None

@@ -1,4 +1,6 @@
-"""The built-in models: sequential specifications of common objects. See `base` for how to write your own.
+"""The built-in models for the linearizability check: sequential specifications of common objects.
+
+Each module lists its models in `KINDS`, and is imported only when it is needed. See `base` for how to write your own.
 
 >>> from fencepost.checkers.linearizability import models
 >>> models.make_model("cas-register", initial=0)

@@ -1,10 +1,13 @@
-"""The base class of models. It has a safe default for every hint.
+"""The base class of models: the sequential specifications against which linearizability is checked.
+
+The search looks for an order of a history's operations in which `step` never returns `Inconsistent`. An operation has a
+function name `f`, an `argument` and a `result`. It is `crashed` if its outcome is unknown, as after a timeout.
 
     class Light(SequentialModel):
         name = "light"
 
-        def init(self):
-            return "off"
+`readonly` and `overwrites` are *hints*, with safe defaults. A hint makes the search faster, and must hold in every
+state. The search verifies the hints on every transition that it computes, and raises ValueError if one is wrong.
 
         def step(self, state, operation):
             if operation.f == "switch":

@@ -1,4 +1,4 @@
-"""The committed offset of a consumer group. A member of an old generation is fenced and cannot commit.
+"""A linearizability model of a consumer group's committed offset. A member of an old generation cannot commit.
 
     join() -> 1, commit((1, 10)), fetch() -> 10             valid
     join() -> 1, join() -> 2, commit((1, 10)) -> False      valid: rejected because the group is in generation 2
@@ -10,6 +10,10 @@ started a generation with an unknown number. A failed commit is evidence only if
 (ILLEGAL_GENERATION, STALE_MEMBER_EPOCH, FENCED_MEMBER_EPOCH).
 
 Kafka's own groups may restart their numbering after a coordinator failover. This model does not allow that.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable
@@ -58,6 +62,7 @@ class ConsumerOffset(SequentialModel):
         return unknown_function(operation, self.name)
 
     def _commit(self, state: Any, operation: Operation) -> Step:
+        """A commit must be accepted if its generation is current, and otherwise refused (the result False)."""
         generation, replaced, _ = state
         own, offset = operation.argument
         if own in _OUTSIDE:
@@ -120,7 +125,9 @@ KINDS = (
             "consumer-offset",
             {"join": query, "commit": _commit, "fetch": query},
             fields=("generation",),
+            # A commit's completion may repeat its argument, but must not contradict it.
             repeating=("commit",),
+            # A fetch that failed with "not found" is checked as a fetch that returned None.
             negative_answers=NegativeAnswers({"fetch": None}),
         ),
         initial="the offset",

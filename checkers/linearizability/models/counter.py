@@ -1,12 +1,16 @@
-"""A counter.
+"""A linearizability model of a counter.
 
 add(2), add(-1), read() -> 1                    valid, starting from 0
 add(2), read() -> 1                             invalid: read 1 but the counter is at 2
 add-and-get(2) -> 2, get-and-add(1) -> 2        valid: the value after, and the value before
 
 `effect` describes an operation to the search as three values: the state that it needs, the state after it, and what it
-does in any other state. An `add` needs no state, and is marked ADDED instead. The functions below the class turn the
-calls of a history into operations.
+does in any other state. An `add` needs no state, and is marked ADDED instead. SAME means no change, and
+REFUSED that the operation is illegal.
+
+The checker seeks an order of the operations in which each is legal. A *crashed* operation has an unknown outcome.
+`KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or to None if the
+call proves nothing.
 """
 
 from collections.abc import Hashable
@@ -74,6 +78,7 @@ def make(initial: Any = None) -> Counter:
 def _added(call: Call) -> Operation | None:
     if call.type == FAIL or call.result is False:
         return None
+    # `done` prefers the completion's value. For the other functions, that is the counter and not the amount.
     added = done(call) if call.f == "add" else call.argument
     amount = 1 if added is None else added
     if not isinstance(amount, int) or isinstance(amount, bool):
@@ -82,7 +87,7 @@ def _added(call: Call) -> Operation | None:
 
 
 def _added_with_result(call: Call) -> Operation | None:
-    _added(call)
+    _added(call)  # only to check the amount
     return exchange(call)
 
 
@@ -99,6 +104,7 @@ KINDS = (
         read=Reader(
             "counter",
             {"read": _read, "add": _added, "add-and-get": _added_with_result, "get-and-add": _added_with_result},
+            # A read that failed with "not found" is checked as a read of 0.
             negative_answers=NegativeAnswers({"read": 0}),
         ),
         initial="its value",

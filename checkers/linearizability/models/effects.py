@@ -1,4 +1,4 @@
-"""Models that declare the effect of an operation for all states at once.
+"""Linearizability models that declare the effect of an operation for all states at once.
 
 Such an operation has one outcome in one particular state, and another outcome in all other states:
 
@@ -34,12 +34,15 @@ NEVER_POSSIBLE: Effect = (None, REFUSED, REFUSED)
 
 
 class EffectModel(SequentialModel):
-    """A subclass must add `name`, `effect` and `refusal`. If it overrides `step` or a hint, the search calls `step`."""
+    """A subclass must add `name`, `effect` and `refusal`.
+
+    If it overrides `step`, `readonly` or `overwrites`, the search calls `step`.
+    """
 
     __slots__ = ()
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
-        """Return the effect of an operation with these fields."""
+        """Return the effect of an operation with these fields. `crashed` means that its outcome is unknown."""
         raise NotImplementedError
 
     def refusal(self, state: Any, operation: Operation) -> str:

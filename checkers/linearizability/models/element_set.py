@@ -1,9 +1,13 @@
-"""A set, with operations on single elements and a read of all elements.
+"""A linearizability model of a set, with operations on single elements and a read of all elements.
 
     add(1), contains(1) -> True, remove(1), read() -> ()        valid
     add(1), add(2), read() -> (1,)                              invalid: read (1,) but the set holds (1, 2)
 
 An add or a remove may return whether it changed the set. That result is checked only if it is present.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence
@@ -45,6 +49,7 @@ class ElementSet(SequentialModel):
             return Inconsistent(self._found(element, present, operation))
         if operation.f not in ("add", "remove"):
             return unknown_function(operation, self.name)
+        # A remove changes the set if the element is present, and an add if it is absent.
         changes = present == (operation.f == "remove")
         if operation.result not in (None, changes):
             return Inconsistent(self._found(element, present, operation))
@@ -83,6 +88,7 @@ def _changed(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
     is_flag = isinstance(call.result, bool) and not isinstance(call.argument, bool)
+    # `done` is the call's value: that of its completion if that is of the same type, or else that of its invocation.
     return operation_of(call, call.argument if is_flag else done(call), call.result if is_flag else None)
 
 
@@ -104,6 +110,7 @@ KINDS = (
         read=Reader(
             "set",
             {"add": _changed, "remove": _changed, "contains": exchange, "read": _read},
+            # The error "not found" counts as these results. A remove that got it counts as contains -> False.
             negative_answers=NegativeAnswers({"read": (), "contains": False}, {"remove": "contains"}),
         ),
         initial="a list of its elements",

@@ -1,9 +1,13 @@
-"""A map from keys to strings, with get, put, append and delete.
+"""A linearizability model of a map from keys to strings, with get, put, append and delete.
 
     put(("x", "1")), append(("x", "2")), get("x") -> "12"       valid
     get("x") -> "1"                                             invalid: got '1' but 'x' holds ''
 
 An absent key reads as the empty string or as nil. The two are equal here, as in Porcupine's kv model.
+
+The checker seeks an order of the operations in which each is legal. A *crashed* operation has an unknown outcome.
+`KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or to None if the
+call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence
@@ -49,6 +53,7 @@ class KeyValue(EffectModel):
         return ""
 
     def init_part(self, part: Hashable) -> Hashable:
+        """Return the initial value of one key."""
         held = dict(self.initial).get(part) if self.initial else None
         return "" if held is None else held
 
@@ -84,6 +89,7 @@ class KeyValue(EffectModel):
         return operation.f == "get" and not operation.crashed
 
     def partition(self, operation: Operation) -> Hashable:
+        """Return the operation's key, by which the history is split."""
         argument: Any = operation.argument
         return argument[0] if operation.f in ("put", "append") else argument  # type: ignore[no-any-return]
 
@@ -114,6 +120,7 @@ def _get_or_delete(call: Call) -> Operation | None:
         return operation_of(call, call.key, call.result)
     key, result = call.argument, call.result
     if isinstance(key, list | tuple):
+        # `pair_of` only checks the form. `split_keys` then takes the key out of the argument and the result.
         pair_of(call._replace(result=None), "a key or [key, nil]")
         (keyed,) = split_keys([call])
         key, result = keyed.key, keyed.result
@@ -123,6 +130,7 @@ def _get_or_delete(call: Call) -> Operation | None:
 def _put_or_append(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
+    # `done` is the call's value: that of its completion if that is of the same type, or else that of its invocation.
     key, value = (call.key, done(call)) if call.key is not None else pair_of(call, "[key, value]")
     if call.f == "append" and not isinstance(value, str):
         raise LineError(f"line {call.line}: append should add a string, but adds {literal(value)}")
@@ -144,8 +152,10 @@ def _validate(calls: Sequence[Call]) -> None:
 _READ = Reader(
     "kv",
     {"get": _get_or_delete, "put": _put_or_append, "append": _put_or_append, "delete": _get_or_delete},
+    # An append's completion may repeat its argument, but must not contradict it.
     repeating=("append",),
     validate=_validate,
+    # A get or a delete that failed with "not found" is checked as a get that returned None.
     negative_answers=NegativeAnswers({"get": None}, {"delete": "get"}),
 )
 

@@ -1,4 +1,8 @@
-"""An entry in the registry of models, as the command line and the documentation see it."""
+"""An entry in the registry of linearizability models, as the command line and the documentation see it.
+
+A model is the sequential specification of an object, such as a queue. The functions here check the value of
+`--initial`, the object's content at the start, for the models' factories.
+"""
 
 from dataclasses import dataclass
 from typing import Any, Protocol

@@ -1,4 +1,4 @@
-"""A leader lock with fencing tokens. Each acquire returns a greater token, and older tokens are rejected.
+"""A linearizability model of a lock with fencing tokens. Each acquire returns a greater one; older ones are rejected.
 
     acquire() -> 1, check(1) -> True, acquire() -> 2, check(1) -> False, check(2) -> True      valid
     acquire() -> 1, acquire() -> 2, check(1) -> True        invalid: token 1 was accepted though the newest is 2
@@ -8,6 +8,10 @@ An acquire may succeed while another client still believes that it holds the loc
 expire. Fencing promises only that one token is accepted: the newest, until it is released. A crashed acquire may have
 created an unknown token. A later check or release can reveal it:
     acquire() crashed, check(2) -> True, check(3) -> True       invalid: token 3 was accepted though the newest is 2
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable
@@ -46,6 +50,7 @@ class LeaderLock(SequentialModel):
         if operation.f == "acquire":
             least = newest
             if accepted is None:
+                # The unknown token is at least the first one that is not ruled out. The new one must exceed that.
                 least = next(token for token in count(newest + 1) if token not in rejected)
             if operation.crashed:
                 return least, None, ()

@@ -1,4 +1,4 @@
-"""A mutex and a reentrant lock.
+"""Linearizability models of a mutex and a reentrant lock.
 
 The mutex has no owner, as in Knossos:
     acquire(), release(), acquire()                     valid
@@ -7,6 +7,11 @@ The mutex has no owner, as in Knossos:
 The argument of the reentrant lock is the owner:
     acquire("p"), acquire("p"), release("p"), release("p"), acquire("q")       valid
     acquire("p"), acquire("p"), release("p"), acquire("q")                     invalid: 'p' still holds it once
+
+The checker seeks an order of the operations in which each is legal. A *crashed* operation has an unknown outcome.
+`KINDS` registers the models for `--model`. A `Reader` converts each recorded call to an operation, or to None if the
+call proves nothing. `add_gaps` turns a valid verdict into UNKNOWN if it depends on whether the calls' values name
+owners or locks.
 """
 
 from collections.abc import Hashable
@@ -96,6 +101,7 @@ def _anonymous(call: Call) -> Operation | None:
 
 
 def _owned(call: Call) -> Operation | None:
+    """Convert a call. The owner is its field `owner`, or else its value, or else its process."""
     return None if call.type == FAIL else operation_of(call, owner_of(call))
 
 

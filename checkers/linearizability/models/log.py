@@ -1,4 +1,4 @@
-"""An append-only log, like a partition that is read one offset at a time.
+"""A linearizability model of an append-only log, like a partition that is read one offset at a time.
 
     append("a") -> 0, append("b") -> 1, read(1) -> "b", read(2) -> None      valid: offset 2 is not written yet
     append("a") -> 0, read(0) -> None                                        invalid: found nothing at offset 0
@@ -6,6 +6,10 @@
 Offsets have no gaps. The offset of an append is not checked if it is None. A read that found nothing counts as
 evidence. For Kafka it proves nothing, because a new leader's high watermark may lag and a deposed leader may still
 answer. So for Kafka, include only the reads that returned a record.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence
@@ -77,7 +81,7 @@ def _offset(call: Call, value: Any) -> int:
 
 
 def _append(call: Call) -> Operation | None:
-    """Read an append. The offset is the completion's field `offset`, or else its value."""
+    """Convert an append. The offset is the completion's field `offset`, or else its value."""
     if call.type == FAIL:
         return None
     offset = call.extra_ok.get("offset", call.result)
@@ -85,7 +89,7 @@ def _append(call: Call) -> Operation | None:
 
 
 def _read(call: Call) -> Operation | None:
-    """Read a read. The offset is the invocation's field `offset`, or else its value."""
+    """Convert a read. The offset is the invocation's field `offset`, or else its value."""
     if call.type == FAIL:
         return None
     return operation_of(call, _offset(call, call.extra_invoke.get("offset", call.argument)), call.result)
@@ -100,6 +104,7 @@ KINDS = (
             "log",
             {"append": _append, "read": _read},
             fields=("offset",),
+            # A read that failed with "not found" is checked as a read that returned None.
             negative_answers=NegativeAnswers({"read": None}),
         ),
         initial="a list of its values",

@@ -1,10 +1,14 @@
-"""Several registers that are read and written in atomic transactions (Knossos' multi-register).
+"""A linearizability model of registers that are read and written in atomic transactions (Knossos' multi-register).
 
     txn([("write", "x", 1), ("read", "y", 0)]), txn([("read", "x", 1)])      valid, starting from x = 0, y = 0
     txn([("read", "x", 1), ("read", "y", 0)])                                invalid: read 1 from 'x', which holds 0
 
 The steps of a transaction take effect in order, so a read sees an earlier write of the same transaction.
 A register that was never written holds nil.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable
@@ -65,6 +69,7 @@ def make(initial: Any = None) -> MultiRegister:
 def _txn(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
+    # Only a successful completion has the values that were read.
     steps = call.result if call.type == OK else call.argument
     if not isinstance(steps, list | tuple):
         raise LineError(f"line {call.line}: the value of txn should be a list of steps, but is {literal(steps)}")
@@ -76,6 +81,7 @@ def _txn(call: Call) -> Operation | None:
     return operation_of(call, steps)
 
 
+#: With `is_register`, `--option negative_answers=ignore` drops the reads of nil, which Knossos does not check.
 _READ = Reader("multi-register", {"txn": _txn}, negative_answers=NegativeAnswers(is_register=True))
 
 KINDS = (

@@ -1,4 +1,4 @@
-"""Models of nondeterministic objects, whose `step` returns all possible next states.
+"""Linearizability models of nondeterministic objects, whose `step` returns all possible next states.
 
 The wrapper tracks the set of possible states, which the search treats as one state (the subset construction). No
 operation is read-only here: a read that returned 3 removes all other states from the set, and so changes it.
@@ -6,6 +6,9 @@ operation is read-only here: a read that returned 3 removes all other states fro
 One example is a log whose producers retry without idempotence, so that an append may be written twice:
     append("a"), read(0) -> "a", read(1) -> "a"                            valid: written twice
     append("a"), read(0) -> "a", read(1) -> None, read(1) -> "a"           invalid: it was written once
+
+`Inconsistent` means that an operation is illegal in a state. A *crashed* operation has an unknown outcome. `KINDS`
+registers this log for `--model`; its histories are read like those of the plain log.
 """
 
 from collections.abc import Hashable, Iterable

@@ -1,4 +1,4 @@
-"""A FIFO queue, a priority queue and a stack.
+"""Linearizability models of a FIFO queue, a priority queue and a stack.
 
 FIFO queue:      enqueue(2), enqueue(1), dequeue() -> 2        valid
                  enqueue(2), enqueue(1), dequeue() -> 1        invalid: the head is 2
@@ -7,6 +7,10 @@ Stack:           push(2), push(1), pop() -> 1                  valid
 All three:       dequeue() -> None                             valid only if it is empty
 
 A failed dequeue is dropped, unless its error is "empty". A crashed dequeue may have removed the next element.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the models for `--model`. A `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence
@@ -41,6 +45,7 @@ class _OrderedContainer(SequentialModel):
 
     @staticmethod
     def _taken(state: tuple[Any, ...], operation: Operation, next_one: str) -> Step:
+        """Apply a dequeue or a pop. `next_one` is the message's word for the element that is due."""
         took = operation.result
         if not state:
             return state if took is None else Inconsistent(f"{operation.f} gave {literal(took)} but nothing is left")
@@ -112,7 +117,9 @@ def make_stack(initial: Any = None) -> Stack:
     return Stack(hashable(list_of("stack", initial)))
 
 
+#: `command` keeps only a call's argument, and `query` only its result.
 _QUEUE = {"enqueue": command, "dequeue": query}
+#: A dequeue or a pop that failed with "empty" is checked as one that returned None.
 _EMPTY = NegativeAnswers({"dequeue": None, "pop": None})
 
 KINDS = (

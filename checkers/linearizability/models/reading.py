@@ -1,4 +1,8 @@
-"""Converts the calls of a history to the operations of a model.
+"""Converts the calls of a history to the operations of a model, for the linearizability check.
+
+A `Call` is an invocation with its completion, as a client recorded them: `f` names the function, and `call` and `ret`
+are the two times. An `Operation` has the argument and the result in the form that the model expects. `reading` collects
+notes for the user, and *gaps*: doubts that turn a valid verdict into UNKNOWN.
 
 All models follow Jepsen and Knossos. A `fail` certainly did not happen and proves nothing, so it is dropped. An `info`
 is indeterminate, so its operation has no return and no result. But some failures are answers, such as "not found".
@@ -75,6 +79,7 @@ class Reader:
                 operations.failed.append(call.f)
             else:
                 operations.append(operation)
+                # Count the arguments that the conversion has dropped, so that the user learns of them.
                 if operation.argument is None and call.argument and hashable(call.argument) != operation.result:
                     reading.left_out[f"arguments of {call.f}"] += 1
         if self.refine is not None:

@@ -1,4 +1,4 @@
-"""Registers with read, write and compare-and-set, in the variants of Knossos and of Porcupine.
+"""Linearizability models of a register with read, write and compare-and-set, as in Knossos and in Porcupine.
 
     write(1), read() -> 1, cas((1, 2)), read() -> 2          valid
     write(1), read() -> 2                                    invalid: read 2 but the register holds 1
@@ -6,6 +6,9 @@
 A register starts as nil by default, and nil is a value. A compare-and-set that failed with a comparison error proves
 that the register held another value. The variants differ if it failed without an error: `cas-register` drops it, as
 Knossos does, and `etcd` takes it for a failed comparison, as Porcupine does.
+
+The checker seeks an order of the operations in which each is legal. `KINDS` registers the models for `--model`. A
+`Reader` converts each recorded call to an operation, or to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence
@@ -147,6 +150,7 @@ KINDS = (
         read=Reader(
             "etcd",
             {"read": query, "write": command, "cas": _etcd_cas},
+            # Here a read of nil is always checked, even with `--option negative_answers=ignore`.
             negative_answers=replace(ANSWERS, is_register=False),
         ),
         initial="its value",

@@ -1,10 +1,14 @@
-"""A stream of S2 (s2.dev): appends of batches with optional conditions, and reads of the whole stream.
+"""A linearizability model of a stream of S2 (s2.dev): conditional appends of batches, and reads of the whole stream.
 
     append([a, b]) -> tail 2, check-tail() -> tail 2                valid
     append([a]) -> tail 1, append([b], match_seq_num 0) -> tail 2   invalid: the tail was not 0
 
-The state is the tail, a hash of all records, and the fencing token. A read reports the tail and the hash. Failed
-operations prove nothing. Source: the README of s2-streamstore/s2-verification.
+The state is the tail (the number of records), a hash of all records, and the fencing token. A read reports the tail and
+the hash. Failed operations prove nothing. Source: the README of s2-streamstore/s2-verification.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable
@@ -143,6 +147,7 @@ def _append(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
     batch = Batch(tuple(records), *map(fields.get, _OPTIONAL))
+    # The batch is set afterwards, because `operation_of` would turn it into a plain tuple.
     return operation_of(call, None, _number(call, "tail"))._replace(argument=batch)
 
 

@@ -1,9 +1,13 @@
-"""A counting semaphore. Any client may acquire or release any number of permits.
+"""A linearizability model of a counting semaphore. Any client may acquire or release any number of permits.
 
     acquire(1), acquire(1), release(1), acquire(1)       valid with 2 permits
     acquire(2), acquire(1)                               invalid with 2: acquired 1 though 0 permits are left
 
 A release returns permits that were acquired, so there are never more permits than at the start.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable
@@ -51,6 +55,7 @@ def make(initial: Any = None) -> Semaphore:
 def _permits(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
+    # `done` is the call's value: that of its completion if that is of the same type, or else that of its invocation.
     permits = 1 if done(call) is None else done(call)
     if not isinstance(permits, int) or isinstance(permits, bool) or permits < 1:
         raise LineError(f"line {call.line}: {call.f} should have at least 1 permit, but has {literal(permits)}")
@@ -62,6 +67,7 @@ KINDS = (
         "semaphore",
         "a semaphore with acquire(n) and release(n); n is 1 by default",
         make,
+        # `repeating`: the completion of these calls may repeat the argument, but must not contradict it.
         read=Reader("semaphore", {"acquire": _permits, "release": _permits}, repeating=("acquire", "release")),
         initial="the number of permits",
     ),

@@ -1,10 +1,12 @@
-"""A queue that returns its elements in any order (Knossos' unordered-queue).
+"""A linearizability model of a queue that returns its elements in any order (Knossos' unordered-queue).
 
     enqueue(2), enqueue(1), dequeue() -> 1, dequeue() -> 2        valid
     enqueue(2), dequeue() -> 2, dequeue() -> 2                    invalid: dequeue gave 2 but it is not there
     enqueue(2), dequeue() -> None                                 invalid: nil means that the queue is empty
 
-A crashed dequeue may have removed any element, so the model is nondeterministic.
+A *crashed* dequeue, whose outcome is unknown, may have removed any element. So `step` returns all possible next states,
+and `Nondeterministic` tracks them as a set. `KINDS` registers the model for `--model`. Its `Reader` converts each
+recorded call to an operation, or to None if the call proves nothing.
 """
 
 from collections import Counter
@@ -64,7 +66,7 @@ class UnorderedQueue(Nondeterministic):
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
         """Check each element separately: its n-th dequeue must not return before n of its enqueues were called.
 
-        This proves the history valid only if no dequeue found the queue empty.
+        This proves the history valid only if no dequeue found the queue empty. None leaves the decision to the search.
         """
         enqueues: dict[Hashable, list[Operation]] = {}
         dequeues: dict[Hashable, list[Operation]] = {}
@@ -82,9 +84,11 @@ class UnorderedQueue(Nondeterministic):
         for element, taken in dequeues.items():
             calls = sorted([operation.call for operation in enqueues.get(element, ())])
             for place, operation in enumerate(sorted(taken, key=_returned), 1):
+                # The number of enqueues that this dequeue needs, after the copies that were there from the start.
                 number = place - there[element]
                 if number > 0 and (number > len(calls) or calls[number - 1] > _returned(operation)):
                     others = [one for one in (*enqueues.get(element, ()), *taken) if one is not operation]
+                    # The method's name, the verdict, the operations that prove it, and the message.
                     return PartOutcome(
                         "any order",
                         False,
@@ -110,6 +114,7 @@ KINDS = (
         read=Reader(
             "unordered-queue",
             {"enqueue": command, "dequeue": query},
+            # A dequeue that failed with "empty" is checked as one that returned None.
             negative_answers=NegativeAnswers({"dequeue": None}),
         ),
         initial="a list of its elements",

@@ -1,4 +1,4 @@
-"""A map whose put succeeds only at the key's current version, as in the key/value labs of MIT 6.5840.
+"""A linearizability model of a map whose put succeeds only at the key's current version, as in the labs of MIT 6.5840.
 
     put("a", version 0), get() -> "a" at version 1, put("b", version 0) -> ErrVersion      valid
     put("a", version 0), put("b", version 0)                  invalid: the second put succeeded at version 1
@@ -48,6 +48,7 @@ def _put(call: Call) -> Operation | None:
     expected = version_in(call, call.extra_invoke, "version" if "version" in call.extra_invoke else "expected_version")
     if expected is None:
         raise LineError(f"line {call.line}: put should have the field version; without versions use --model kv")
+    # A put at version 0 must create an absent key. So there, ErrNoKey counts as a refused cas instead.
     if is_missing and expected != 0:
         return operation_of(call._replace(f="read"), None, (0, None))
     return operation_of(call._replace(f="cas"), (expected, call.argument), False if call.type == FAIL else None)
@@ -62,6 +63,7 @@ KINDS = (
             _NAME,
             {"get": _get, "put": _put},
             fields=("version", "expected_version"),
+            # A get that failed with "not found" reaches `_get` as a successful one with the result None.
             negative_answers=NegativeAnswers({"get": None}, is_register=True),
         ),
     ),

@@ -1,4 +1,4 @@
-"""A register whose version rises by one with every change, like ZooKeeper's setData and Stat.version.
+"""A linearizability model of a register whose version rises by one with every change, like ZooKeeper's Stat.version.
 
     write("a") -> 1, cas((1, "b")) -> 2, read() -> (2, "b")   valid
     write("a") -> 1, cas((0, "b")) -> False                   valid: BadVersion, because the version is 1
@@ -9,6 +9,10 @@ the known parts are checked. A read that lacks both found nothing, so the regist
 version 0 may be unknown. The first read of it then fixes that value, so such a read is not read-only.
 
 In a history, `version` and `expected_version` are fields next to the value. An expected version of -1 matches any.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from collections.abc import Hashable, Sequence
@@ -108,6 +112,7 @@ class VersionedRegister(SequentialModel):
         """Failed compare-and-sets are read-only, and so are reads that cannot reveal the initial value."""
         if operation.f in READS:
             read = operation.result
+            # The initial value is known, or the read has no result, has no value, or is of another version.
             return bool(self.value) or read is None or read[1] is None or read[0] not in (None, self.version)
         return operation.f == "cas" and operation.result is False
 
@@ -161,6 +166,7 @@ KINDS = (
             "versioned-register",
             {"read": _read, "sync-read": _read, "write": _write, "cas": _cas},
             fields=("version", "expected_version"),
+            # A call that failed with "not found" is checked as a read that found nothing.
             negative_answers=ANSWERS,
         ),
         initial="the value of version 0",

@@ -1,4 +1,4 @@
-"""One ZooKeeper znode, with versions and ephemeral ownership.
+"""A linearizability model of one ZooKeeper znode, with versions and ephemeral ownership.
 
     create(("a", None)), set((0, "b")) -> 1, get() -> ("b", 1)    valid
     create(("a", None)), create(("b", None)) -> "NodeExists"      valid: the error is the result
@@ -8,6 +8,10 @@
 create takes (value, owning session or None), set takes (expected version, value), and delete takes an expected version.
 The versions -1 and None match any version. A znode that is created again starts at version 0. Only the errors
 NodeExists, NoNode and BadVersion are evidence. An operation that failed with another error is dropped.
+
+The checker seeks an order of the operations in which `step` never returns `Inconsistent`. A *crashed* operation has an
+unknown outcome. `KINDS` registers the model for `--model`. Its `Reader` converts each recorded call to an operation, or
+to None if the call proves nothing.
 """
 
 from dataclasses import dataclass
@@ -94,6 +98,7 @@ def make(initial: Any = None) -> Znode:
 
 
 def _answered(call: Call, argument: Any, result: Any) -> Operation | None:
+    """Convert a call. One of `REFUSALS` becomes its result, and any other failure drops it."""
     for refusal in REFUSALS:
         if refused_as(call, refusal.lower()):
             return operation_of(call, argument, refusal)
@@ -140,7 +145,9 @@ KINDS = (
             "znode",
             {"create": _create, "set": _set, "delete": _delete, "get": _get, "close": _close},
             fields=("version", "expected_version", "session", "ephemeral"),
+            # A set's completion may repeat its value, but must not contradict it.
             repeating=("set",),
+            # A get, set or delete that failed with "not found" is checked as a get that found no znode.
             negative_answers=NegativeAnswers({"get": None}, {"set": "get", "delete": "get"}),
         ),
     ),

@@ -56,7 +56,7 @@ class SearchStrategy(NamedTuple):
 
 
 class SearchablePart(Protocol):
-    """A part of a history, as either engine prepares it."""
+    """A part of a history, as the Python engine or the compiled one prepares it."""
 
     @property
     def key(self) -> Hashable:
@@ -76,7 +76,7 @@ class SearchablePart(Protocol):
 
     @property
     def explored(self) -> int:
-        """The number of configurations that the probe explored."""
+        """The number of configurations that `SearchEngine.probe` explored."""
 
 
 class SearchEngine(NamedTuple):
@@ -108,10 +108,11 @@ def strategies(depth_first: Begin, possible_states: Begin, lookahead_search: Beg
 class PartSearch:
     """One part and the state of its searches.
 
-    decided: RUNNING at first; then ACCEPTED, REJECTED, or GAVE_UP if its searches need too much memory.
+    decided: RUNNING at first; then ACCEPTED, REJECTED, or GAVE_UP if no search is left. A search is dropped if it
+        needs too much memory, finds that its method cannot decide the part, or has become the `refuter`.
     by: the search that decided.
     refuter: a search that proved the part invalid, but has no configurations for a counterexample. The other searches
-        then get some time to reach the same return.
+        then get some time to reach the operation's return at which it found the contradiction.
     explored, placed: the sum and the maximum over its searches.
     turn: the basic length of its next turn.
     waiting, begun: the searches that have not started, and those that are running.
@@ -198,6 +199,7 @@ class Portfolio:
             task.explored += explored
             if not strategy.only_refutes:
                 task.placed = max(task.placed, search.placed)
+            # The verdict is now known. Drop this search, and let the others look for a counterexample.
             if progress is Progress.REFUTED:
                 task.refuter, progress = search, Progress.GAVE_UP
                 self.mark_invalid()

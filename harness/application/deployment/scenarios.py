@@ -1,8 +1,18 @@
-"""The shipped scenarios. Each waits for something that the application does, not for a time.
+"""The built-in scenarios: named lists of faults, such as `lost-ack`, for testing a user's Kafka application.
 
-A scenario is a named list of faults, such as `lost-ack`. Its first fault waits for a point: a step of the application,
-such as an acknowledged write. In a fault's target, `here` is the broker at which that step took place, `peer` the
-instance that took it, and `struck NAME` the node that an earlier fault has hit.
+A scenario is timed by a *point*: a step of the application. Its first fault begins there (`at_point`). Only in
+`rebalance` does that fault begin at once, and end there (`until`). The main points are:
+
+- `producing`: a leader appends a batch. `acknowledged`: it has sent the acknowledgement, which has not arrived yet.
+- `fetched`: a leader has sent records.
+- `sending-commit`: an offset commit is about to leave the application, so a kill still prevents it.
+- `committing`: the coordinator has begun that commit. `committed`: it has sent the acknowledgement.
+- `working`: either `producing` or `fetched`. `processed`: either `acknowledged` or `sending-commit`.
+- `calling`: a call is about to reach a *dependency*, such as a database, through Fencepost's proxy.
+
+An `Aim` narrows the point to one part of the application, as in `fetched:orders`. In a fault's target, `here` is the
+broker at which the step took place, `peer` the instance that took it, and `struck NAME` the node that the fault of that
+name has hit.
 """
 
 from collections.abc import Callable, Sequence
@@ -24,7 +34,7 @@ _KINDS_OF_CALL = 8
 
 
 class Aim(NamedTuple):
-    """The work that a scenario waits for. Without any field, that is the first request of any kind.
+    """The part of the application whose steps trigger a scenario. By default, the steps of every part do.
 
     label: the name of the service or the group, if the scenario is run for several.
     service: only the requests of this service count.
@@ -82,7 +92,7 @@ class Layout(NamedTuple):
 class Habit(NamedTuple):
     """Something that an application does if it sends one of these requests.
 
-    not_applicable: the words for one that does not.
+    not_applicable: the reason that is printed if a scenario is skipped because the application does not do it.
     """
 
     apis: tuple[str, ...]
@@ -100,16 +110,16 @@ class Scenario(NamedTuple):
     """A named schedule of faults for an application.
 
     needs: what the application must do, or else the scenario does not happen.
-    instances: the fewest that it needs.
+    instances: the fewest instances of the application that it needs.
     has_happened: whether a history shows the scenario's effect, if its faults alone do not prove it.
     aftermath_us: its faults go on for so long after the application has ended.
     requires: it cannot apply to an application without this habit.
-    kills: it needs a process to kill.
-    takes_time: a job may be done before it is through.
-    outlasts_timeouts: its length follows from the clients'.
+    kills: it stops an instance, so Fencepost must control the application's processes.
+    takes_time: it has several stages, and a short-lived application may exit before the last one.
+    outlasts_timeouts: its faults last longer than the clients' timeouts, so it needs `Layout.timeout_us`.
     needs_spare_broker: all partitions must work without one of the brokers.
-    deletes_input: before it was read.
-    hits_dependency: it is left out of `all` if the application has none.
+    deletes_input: it deletes input records that the application has not committed yet.
+    hits_dependency: it disturbs calls to a dependency. If there is none, a run of `all` scenarios leaves it out.
     """
 
     description: str
@@ -154,7 +164,7 @@ class Occurrence(NamedTuple):
 
     number: 1 is the first.
     timeout_us: as in `Layout`.
-    aim: None for the output of the first pipeline.
+    aim: None aims it at the output topic of the application's first pipeline (input topic -> output topic).
     """
 
     name: str
@@ -184,6 +194,7 @@ def faults_from_json(faults: Sequence[Any]) -> list[Any]:
 
 
 def _first_trigger(faults: Faults) -> dict[str, Any]:
+    """Return the trigger that names the application's step: the start of the first fault, or else its end."""
     trigger: dict[str, Any] = faults[0].get("at_point") or faults[0]["until"]
     return trigger
 
@@ -193,12 +204,14 @@ def _at(point: str, **trigger: Any) -> dict[str, Any]:
 
 
 def _after(name: str, edge: str, delay: str) -> dict[str, Any]:
+    """Return a start time: `delay` after the fault of this name "began" or "ended"."""
     return {"at_point": {"point": f"fault:{edge}", "after": name, "delay": delay}}
 
 
 def _crash_before_commit(layout: Layout) -> Faults:
-    """A write outside Kafka cannot be seen, but it comes before the commit."""
-    # By the output topic. Unknown: the first write or commit. None in Kafka: the commit. Otherwise: a write to it.
+    """Kill an instance after it has written its output, and before it commits the offsets of its input."""
+    # If the output topic is known, wait for a write to it. A write outside Kafka ("") cannot be seen, so wait until the
+    # commit is about to be sent. If the output is unknown (None), take whichever comes first.
     point = {None: "processed", "": "sending-commit"}.get(layout.aim.output, "acknowledged")
     return [_fault("kill", _at(point), "peer", "200ms")]
 
@@ -257,6 +270,7 @@ def _retention(layout: Layout) -> Faults:
 
 
 def _late_instance(layout: Layout) -> Faults:
+    """Keep the last instance down from the start, until another one has fetched records."""
     return [_fault("kill", {"at": "0s"}, f"node {layout.hosts[-1]}", _LONGEST, until={"point": "application:fetched"})]
 
 
@@ -265,6 +279,7 @@ def _pause(when: dict[str, Any], until: str, delay: str) -> Faults:
 
 
 def _of_calls(kind: str, layout: Layout, duration: str, **fields: Any) -> dict[str, Any]:
+    """Return a fault that hits an instance's calls to a dependency. With `times=1`, it ends at its first hit."""
     dependency = {"dependency": layout.aim.dependency} if layout.aim.dependency else {}
     return _fault(kind, _at("working"), "peer", duration, **dependency, **fields)
 
@@ -281,6 +296,7 @@ def _lost_answers(layout: Layout) -> Faults:
     """The proxy cannot tell which call commits, so each loss hits another kind of call. Only the first must happen."""
     faults = [_of_calls("lose-answers", layout, _LONGEST, name=f"{layout.prefix}0", times=1)]
     for place in range(1, _KINDS_OF_CALL):
+        # `untried` selects a kind of call that has lost no answer yet. `draws` makes the fault optional.
         own = {"name": f"{layout.prefix}{place}", "untried": True, "draws": place}
         faults.append(faults[0] | own | _after(faults[-1]["name"], "ended", "2s"))
     return faults
@@ -433,8 +449,9 @@ class Schedule(NamedTuple):
     """The faults for one run.
 
     faults: the arguments of `LiveCluster.inject`.
-    is_optional: it is one of `all`, and need not apply.
-    aim: that of a scenario. Until the application's work is known, it has at most the label that the user gave.
+    is_optional: the user asked for `all` scenarios, and not for this one by name, so it need not apply.
+    aim: the part of the application that triggers the scenario. Until the application's topics and groups are known,
+        it has at most the label that the user gave.
     """
 
     name: str

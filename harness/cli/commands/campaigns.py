@@ -4,6 +4,10 @@ A campaign simulates one run for each seed, in parallel, and then shrinks the fi
 share one spec, the description of a run that the options give; its `faults` are None unless --schedule lists them.
 `exec` and `real` run their campaigns through `campaign_config` and `run_with_progress` too.
 
+To *shrink* is to remove faults and operations for as long as the run still fails. Options that several commands have
+are defined once, in `shared`: `declared` adds them as they are, and `.here` adapts the help or the default to this
+command. `unset` is the help's text for what happens without the option. Times in `options` are microseconds.
+
 The imports are late, so that `--help` is fast.
 """
 
@@ -55,6 +59,7 @@ def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
     from fencepost.harness.terminal.progress import Progress
     from fencepost.model.bugs.catalogue import all_bugs
 
+    # The spec of the first seed, with notes and caveats for the user about the settings that were given.
     asked = build_spec(options["first"], options)
     # A branch is a copy of a seed's run that goes on with further faults.
     branches = shared.branches_asked(
@@ -74,6 +79,7 @@ def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
         not_modelled=tuple(asked.not_modelled),
         may_decide=asked.may_decide,
     )
+    # A description of the simulated cluster, for the notes of the JUnit report.
     cluster = cluster_under_test(asked.spec)
     done = run_with_progress(config, junit, options)
     shrunk = {}
@@ -87,6 +93,7 @@ def campaign(as_json: bool, junit: Path | None, **options: Any) -> int:
             campaign_output.print_json(done, shrunk)
         else:
             campaign_output.print_campaign(done, options["verbose"], asked.caveats, shrunk)
+    # `unstored` says why a run could not be written to disk.
     output.warn_unstored([*done.unstored, *(one.unstored for one in shrunk.values())])
     minimal = {rule: one.result.run_directory for rule, one in shrunk.items()}
     write_junit(junit, "campaign", lambda: campaign_output.junit_cases(done, minimal, asked.all_notes(cluster)))
@@ -120,10 +127,11 @@ def run_with_progress(
     from fencepost.harness.terminal.progress import Progress
 
     with pools(options["dask"], config.jobs) as make_pool, Progress() as watch:
+        # An old report must not pass for the result of this campaign.
         remove_junit(junit)
         show = progress_callback(watch, "campaign", config)
         done = run_campaign(config, show, make_pool=make_pool, resume=options["resume"])
-    if not done.done:
+    if not done.done:  # the number of finished seeds
         raise FencepostError("interrupted before the first seed was done")
     if options["resume"] and not done.resumed:
         remark(
@@ -148,6 +156,7 @@ def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: P
     from fencepost.harness.terminal.progress import Progress
 
     check_duration(duration, "--duration")
+    # The ledger is the log, with a line for each batch of seeds. `torn` locates a line that was only partly written.
     known = soaks.read_ledger(ledger)
     if known.torn is not None:
         remark(f"{known.torn}: this line is incomplete and is ignored; its seeds are run again")

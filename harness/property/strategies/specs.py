@@ -1,4 +1,8 @@
-"""Strategies for the shape of a cluster, its configuration, and whole runs."""
+"""Hypothesis strategies for property tests of the simulated cluster: its size, its settings, and whole runs.
+
+A `Shape` has the numbers of nodes and clients. A `RunSpec` is the whole input of one simulated run. Settings that it
+does not give come from its *profile*; the default one, `campaign`, has shorter timeouts than Kafka.
+"""
 
 from collections.abc import Sequence
 
@@ -35,6 +39,7 @@ def shapes(
     brokers, clients = draw(st.integers(1, max_brokers)), draw(st.integers(1, max_clients))
     if mode == "zk":
         return Shape(brokers=brokers, clients=clients, zookeepers=quorum)
+    # In combined mode each controller is also a broker, so there must be enough brokers.
     return Shape(quorum, brokers, clients, combined=brokers >= quorum and draw(st.booleans()))
 
 
@@ -78,6 +83,8 @@ def specs(
         bugs=tuple(bugs),
     )
     schedule = [fault.to_data() for fault in draw(schedules(mode, duration, topics))]
+    # `framed` adds the creation of the topics before the operations, and final writes and reads after them. It takes
+    # their times from the spec, which is therefore built twice.
     operations = framed(draw(workloads(shape.clients, shape.brokers, duration, topics)), spec)
     spec = RunSpec(
         spec.seed,
@@ -89,6 +96,7 @@ def specs(
         faults=schedule,
         workload=operations,
     )
+    # This simulates the run up to its first fault. Hypothesis' line tracing would make that much slower.
     with untraced():
         is_idle = bool(schedule) and injects_no_fault(spec)
     assume(not is_idle)

@@ -1,7 +1,14 @@
 """The one declaration of the operations of simulated clients, with the type and the meaning of each field.
 
-Schedule files, stored runs, Python tests, the strategies and `docs/reference/operations.md` all use it. A request that
-is well-formed but that the cluster must refuse, such as a topic without partitions, is allowed.
+An operation is a JSON object whose field `f` names its kind, as in Jepsen: `{"f": "delete-topic", "key": "orders",
+"client": 0, "at_us": 2000000}`. `KINDS` gives for each kind its meaning, and then its required, optional and ignored
+fields. A field's type, such as `whole(1, 1000)`, checks its value. The meanings are Markdown for the reference page.
+
+Schedule files, stored runs, Python tests, Hypothesis strategies and `docs/reference/operations.md` all use it. A
+request that is well-formed but that the cluster must refuse, such as a topic without partitions, is allowed.
+
+*The heal* is the moment at which a run's faults end. In the recovery period after it, *load* is the ordinary traffic
+that still goes on, and a *service test* is an operation that shows whether the cluster works again.
 """
 
 from collections.abc import Callable, Mapping
@@ -54,6 +61,7 @@ class OperationKind:
         return {field.name: field for field in (*COMMON, *GENERATED, *self.needs, *self.may, *self.ignores)}
 
 
+#: The fields of every operation.
 COMMON = (
     Field("at_us", time_from(0), "When it starts, from the start of the run. It waits for the client's previous one."),
     Field("client", values.INDEX, "The client's number. Each runs one operation at a time."),
@@ -73,6 +81,7 @@ REPETITION = (
     Field("every_us", time_from(0), "The time between these runs; 0 by default."),
 )
 
+#: Marks an operation that the user relies on, so that it does not go unnoticed if it tests nothing.
 ASKED = Field(
     "asked",
     FLAG,
@@ -97,7 +106,8 @@ _MEMBER = (
 )
 _AUTO_COMMIT = Field("auto_commit", FLAG, "`enable.auto.commit`.")
 _CONSUMER = (*_MEMBER, _AUTO_COMMIT, _SECOND)
-#: Tests give one description of a consumer to all of its operations.
+#: Tests pass the same consumer settings to all of a consumer's operations, so those that need none ignore them.
+#: The slice leaves out `restart`, which is an action and not a setting.
 _OF_CONSUMER = (_TOPICS, *_MEMBER[:3], _AUTO_COMMIT, _ISOLATION)
 _STABLE = Field("require_stable", FLAG, "Wait for pending transactional offsets; true by default.", (True, False))
 _TRANSACTIONAL_ID = Field("key", text("the transactional id"), "`transactional.id`.")
@@ -158,6 +168,7 @@ def _produce_conflict(operation: Mapping[str, Any]) -> str | None:
 
 
 def _transaction_conflict(operation: Mapping[str, Any]) -> str | None:
+    # A step is a list: its name, and then its arguments. With `output`, the transaction polls without such a step.
     steps = operation.get("steps", ())
     if (["poll"] in steps or "output" in operation) and not {"group", "topics"} <= operation.keys():
         return "a transaction that polls needs a group and a list of topics"

@@ -1,4 +1,4 @@
-"""etcd's key-value store with revisions, as its robustness tests record it (`client-N/operations.json`).
+"""A linearizability model of etcd's key-value store, as its robustness tests record it (`client-N/operations.json`).
 
     txn(put x = 1) -> revision 2, range(x) -> 1 at revision 2, txn(if x has revision 2: delete x) -> revision 3   valid
     txn(put x = 1) -> revision 2, range(x) -> nothing at revision 2                                             invalid

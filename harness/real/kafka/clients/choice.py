@@ -1,4 +1,9 @@
-"""Which workload the clients of a real run have, and with which consumer properties."""
+"""Chooses the workload and the library of the clients that test a real Kafka cluster, and checks their options.
+
+The plain workload uses kafka-python. Transactions, or any consumer property from the user, need librdkafka (the package
+confluent-kafka). In the transactional workload, a *worker* consumes records, and commits its output and its offsets in
+one transaction. KIP-848 is the group protocol that `group.protocol=consumer` selects.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -57,7 +62,7 @@ class ClientChoice:
 
     @property
     def observations(self) -> tuple[str, ...]:
-        """What the clients record besides their operations."""
+        """The kinds of event that the clients write to the history besides their operations."""
         return ("consumer-rebalanced",) if self.needs_librdkafka else ()
 
     @property
@@ -82,7 +87,11 @@ class ClientChoice:
         }
 
     def consumer_properties(self, defaults: Mapping[str, str]) -> dict[str, str]:
-        """Return the consumers' modelled properties: the user's on top of `defaults`."""
+        """Return the user's consumer properties on top of `defaults`, as far as the simulation knows them too.
+
+        librdkafka needs a max.poll.interval.ms of at least the session timeout, except with KIP-848, where the broker
+        sets that timeout. So the default is adjusted, and a user's value that is too low raises InputError.
+        """
         merged = {**defaults, **self.consumer}
         session_ms = int(merged[_SESSION])
         if _MAX_POLL not in self.consumer:
@@ -96,7 +105,7 @@ class ClientChoice:
         return {name: value for name, value in merged.items() if name in client_fields() and name != PROTOCOL}
 
     def producer_defaults(self, defaults: Mapping[str, str]) -> dict[str, str]:
-        """Return `defaults` with a transaction.timeout.ms that fits them."""
+        """Return `defaults` with a transaction.timeout.ms that is longer than their delivery.timeout.ms."""
         return {**defaults, _TIMEOUT: str(int(defaults["delivery.timeout.ms"]) + _TRANSACTION_BEYOND_DELIVERY_MS)}
 
     def check_brokers(self, has_consumer_protocol: bool) -> None:

@@ -5,8 +5,9 @@ injected only through the user's commands.
 
 `ExistingTarget` inspects the cluster, and gives the code that all real runs share its clients, its random faults and
 the history's header. `ExistingCluster` runs the commands. A command may succeed without any effect, so an `Observer`
-polls every broker. If one has kept answering, `amend_fault` marks the fault as not injected. A *gap* is a reason why
-the run cannot be valid.
+polls every broker. If the target has kept answering, `amend_fault` marks the fault as not injected. A *gap* is a reason
+why the run cannot be valid. `give_up` adds one, and also cancels the check that the clients recover. `observe` writes
+an event to the history.
 """
 
 import threading
@@ -63,11 +64,13 @@ _CLIENTS = {
 _DURABILITY_SETTINGS = ("min.insync.replicas", "unclean.leader.election.enable")
 #: The mode of brokers that have neither a KRaft quorum nor ZooKeeper, such as other implementations of the protocol.
 OTHER_MODE = "kafka-compatible"
+#: Kafka's API keys. A broker's support for them shows ZooKeeper mode, KRaft mode and KIP-848, in this order.
 _LEADER_AND_ISR, _DESCRIBE_QUORUM, _CONSUMER_GROUP_HEARTBEAT = 4, 55, 68
 #: The time limit for the first few requests together.
 _INSPECTION_LIMIT_S = 60
 #: A fault had no effect if the broker answered this often during it, and never failed to answer.
 _UNAFFECTED_ANSWERS = 4
+#: undo command -> the state in which the broker stays if that command fails
 _STATE_BEFORE = {"start": "down", "resume": "paused"}
 
 
@@ -75,7 +78,7 @@ class ClusterInfo(NamedTuple):
     """What was found at the address.
 
     mode: `kraft`, `zk` or `OTHER_MODE`.
-    settings: a new topic's, if known.
+    settings: the settings that a new topic would get; empty if the brokers do not report them.
     """
 
     mode: str
@@ -85,7 +88,12 @@ class ClusterInfo(NamedTuple):
 
 
 class _Pending(NamedTuple):
-    """A fault that must be undone: its command, its event's index, and the observer's counts after the command."""
+    """A fault that must be undone.
+
+    command: "kill", "stop" or "pause".
+    fault: the index of its event in the history; None if it has none, or if the command did not succeed.
+    answered, missed: how many of the observer's polls the broker had answered and missed when the command ended.
+    """
 
     command: str
     fault: int | None
@@ -94,7 +102,7 @@ class _Pending(NamedTuple):
 
 
 class NoSandbox(Sandbox):
-    """The sandbox of an existing cluster: it has no hosts."""
+    """A sandbox holds the hosts and the network that Fencepost creates for a run. Here it creates none."""
 
     def __init__(self) -> None:
         self.network = self.link_control = self.why_no_network = None
@@ -122,6 +130,7 @@ class ExistingCluster(ObservedCluster):
         recorder = WallRecorder(clock)
         super().__init__(sandbox, clock, recorder)
         self.brokers = found.brokers
+        # Clients have node ids too. They start where a simulation's do, or else above the last broker's.
         first = max(Shape().client_ids()[0], found.brokers[-1] + 1)
         self.client_ids = tuple(range(first, first + clients))
         self.connector = connector
@@ -136,6 +145,7 @@ class ExistingCluster(ObservedCluster):
         """Do nothing: the cluster is running."""
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
+        """Return why this kind of fault cannot be injected at this node, or None."""
         if kind not in COMMANDS_OF:
             return self.NOT_APPLICABLE
         if node_id is not None and node_id not in self.brokers:
@@ -180,6 +190,7 @@ class ExistingCluster(ObservedCluster):
         if name == "pause":
             self.observe("node-paused", node_id)
         else:
+            # The process has ended, so an earlier pause needs no resume.
             self._pending.pop((node_id, "resume"), None)
             self.observe("node-stopped", node_id, {"how": "kill" if name == "kill" else "shutdown"})
 
@@ -217,6 +228,7 @@ class ExistingCluster(ObservedCluster):
             self._undo(node_id, undo)
 
     def clean_up(self) -> list[str]:
+        """Remove the run's topics, groups and ACLs. Return messages about whatever could not be restored."""
         brokers = [
             f"broker {node_id} may still be {_STATE_BEFORE[undo]}, because --{undo} failed"
             for node_id, undo in sorted(self._pending)
@@ -225,16 +237,19 @@ class ExistingCluster(ObservedCluster):
 
 
 class ExistingTarget:
-    """Implements `course.Target`. Raises InputError, in one line, if the cluster cannot be used.
+    """An existing cluster as the system under test. Raises InputError, in one line, if the cluster cannot be used.
 
     bootstrap: HOST:PORT of each server.
-    security: from `connection.security`.
+    security: the clients' TLS and SASL settings.
     producer: the user's settings, by Kafka's names.
-    per_second: the rate of the extra load.
+    per_second: the rate of the writes that are sent in addition to the generated operations.
+    setup: the command's options by name, which are stored with the run.
+    choice: the workload and the consumers' settings.
     """
 
     name = "kafka"
     sandbox = NoSandbox
+    #: All clients must be served again within this time after the faults.
     recovery_us = 120_000_000
     #: No server logs or server settings are stored, so there is nothing to hide.
     secrets: Sequence[str] = ()
@@ -270,8 +285,10 @@ class ExistingTarget:
         self._shape = Shape(brokers=len(brokers), clients=clients, own_broker_ids=brokers)
         self._config = self._configured(self._shape)
         self.mode = self._found.mode
+        #: The mode of the simulation whose kinds of fault apply.
         self.kinds_mode = "zk" if self.mode == "zk" else "kraft"
         self.nodes = f"{count(len(brokers), 'broker')}, {count(clients, 'client')}"
+        #: The header's entries about the workload. `clients` sets them.
         self._load = Header()
 
     def _configured(self, shape: Shape) -> Any:
@@ -311,6 +328,7 @@ class ExistingTarget:
         return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
 
     def header(self, cluster: ExistingCluster) -> Header:
+        """Return the history's header, with the topic settings that were last read, or else those of the inspection."""
         described = (
             event.entries
             for event in reversed(cluster.recorder.events)
