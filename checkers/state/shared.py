@@ -220,6 +220,7 @@ _PARTS = (
 )
 #: part -> the parts that are removed with it, because they read it
 _BUILT_ON = {
+    "branches": ("metadata", "requests", "ledger", "transaction_logs"),
     "metadata": ("requests", "ledger", "transaction_logs"),
     "requests": ("ledger", "transaction_logs"),
     "ledger": ("transaction_logs",),
