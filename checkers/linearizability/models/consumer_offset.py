@@ -24,9 +24,10 @@ from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of, pair_of, query, refused_as
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
+from fencepost.histories.errors import LineError
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.notation import literal
-from fencepost.histories.pairing import FAIL, Call
+from fencepost.histories.pairing import FAIL, OK, Call
 
 _OUTSIDE = (None, -1)
 
@@ -105,6 +106,12 @@ def make(initial: Any = None) -> ConsumerOffset:
     return ConsumerOffset(initial=hashable(initial))
 
 
+def _join(call: Call) -> Operation | None:
+    if call.type == OK and not isinstance(call.result, int | float):
+        raise LineError(f"line {call.line}: join should return a generation's number, not {literal(call.result):.40}")
+    return query(call)
+
+
 def _commit(call: Call) -> Operation | None:
     """Read a commit. Its value is [generation, offset], or only the offset if it has a field `generation`."""
     if call.type == FAIL and not refused_as(call, "illegalgeneration", "stalememberepoch", "fencedmemberepoch"):
@@ -123,7 +130,7 @@ KINDS = (
         make,
         read=Reader(
             "consumer-offset",
-            {"join": query, "commit": _commit, "fetch": query},
+            {"join": _join, "commit": _commit, "fetch": query},
             fields=("generation",),
             # A commit's completion may repeat its argument, but must not contradict it.
             repeating=("commit",),

@@ -87,8 +87,8 @@ def _added(call: Call) -> Operation | None:
 
 
 def _added_with_result(call: Call) -> Operation | None:
-    _added(call)  # only to check the amount
-    return exchange(call)
+    added = _added(call)
+    return exchange(call if added is None else call._replace(argument=added.argument))
 
 
 def _read(call: Call) -> Operation | None:
