@@ -23,8 +23,8 @@ from fencepost.histories.errors import FencepostError
 
 #: The pool gives up after this many worker deaths without a result between them.
 MAX_DEATHS = 5
-#: How long a worker that is ended may take to stop the processes of its task.
-_CLEANUP_S = 30
+#: How long a worker that is ended may take to stop the processes of its task. Then it is killed.
+_CLEANUP_S = 300
 
 
 #: In a worker process, the connection to the parent.
@@ -180,6 +180,7 @@ class Pool:
             worker.process.terminate()
         for worker in self._workers:
             worker.process.join(_CLEANUP_S)
+            worker.process.kill()  # If it hangs, Python would wait for it at exit, without a limit.
             worker.connection.close()
         self._workers.clear()
 

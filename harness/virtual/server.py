@@ -259,7 +259,7 @@ class VirtualServer:
     def sleep(self, seconds: float, until: Callable[[], bool] = bool) -> None:
         """Let this much time pass, or less if `until` becomes true."""
         end_us = self.now_us + max(1, round(seconds * 1_000_000))
-        if (sleeper := next((one for one in self._sleepers if one.is_running), None)) is not None:
+        if (sleeper := next((one for one in self._sleepers if one.is_caller()), None)) is not None:
             sleeper.wait(end_us, until)
             return
         self._add_addresses()

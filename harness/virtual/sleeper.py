@@ -6,6 +6,8 @@ plain blocking code, and the run still repeats exactly.
 
 import threading
 from collections.abc import Callable
+from contextlib import suppress
+from queue import Empty, SimpleQueue
 
 #: `join` gives the work this long to end.
 _JOIN_S = 3_600
@@ -16,20 +18,24 @@ class Sleeper:
 
     sleep: runs the simulation for so many seconds, or until a condition holds.
     end_us: the virtual time at which its current wait ends.
-    is_running: it has been resumed, and the main thread waits.
     """
 
     def __init__(
         self, work: Callable[[], None], now_us: int, sleep: Callable[[float, Callable[[], bool]], None]
     ) -> None:
-        self.end_us, self.is_running = now_us, False
+        self.end_us = now_us
         self._sleep = sleep
         self._until: Callable[[], bool] = bool  # `bool()` is False
         self._has_ended = False
         self._error: BaseException | None = None
-        self._its_turn, self._our_turn = threading.Semaphore(0), threading.Semaphore(0)
+        # Unlike a semaphore, a SimpleQueue stays intact if a signal handler raises in the middle of a call.
+        self._its_turn, self._our_turn = SimpleQueue[None](), SimpleQueue[None]()
         self._thread = threading.Thread(target=self._run, args=(work,), name="fencepost background", daemon=True)
         self._thread.start()
+
+    def is_caller(self) -> bool:
+        """Return whether this call comes from the work itself, and not from the main thread."""
+        return threading.current_thread() is self._thread
 
     def is_alive(self) -> bool:
         return not self._has_ended
@@ -43,15 +49,13 @@ class Sleeper:
 
     def resume(self) -> None:
         """Let it run until it waits again. Raises what the work raises."""
-        self.is_running = True
-        self._its_turn.release()
         try:
-            self._our_turn.acquire()
-        except KeyboardInterrupt:
-            self._our_turn.acquire(timeout=1)
+            self._its_turn.put(None)
+            self._our_turn.get()
+        except (KeyboardInterrupt, SystemExit):
+            with suppress(Empty):  # The cleanup runs the simulation too, so the work should end its turn first.
+                self._our_turn.get(timeout=1)
             raise
-        finally:
-            self.is_running = False
         if self._has_ended:
             self._thread.join()
         if self._error is not None:
@@ -60,14 +64,14 @@ class Sleeper:
     def wait(self, end_us: int, until: Callable[[], bool]) -> None:
         """In its own thread: wait until this time, or until the condition holds."""
         self.end_us, self._until = end_us, until
-        self._our_turn.release()
-        self._its_turn.acquire()
+        self._our_turn.put(None)
+        self._its_turn.get()
 
     def _run(self, work: Callable[[], None]) -> None:
-        self._its_turn.acquire()
+        self._its_turn.get()
         try:
             work()
         except BaseException as error:
             self._error = error
         self._has_ended = True
-        self._our_turn.release()
+        self._our_turn.put(None)
