@@ -105,6 +105,7 @@ class Election(NamedTuple):
     event: int
     time_us: int
     before: PartitionMetadata | None
+    after: PartitionMetadata
 
 
 @dataclass(slots=True)
@@ -348,7 +349,15 @@ class MetadataView(Consumer):
         self._topic_partitions[topic_id][partition] = None
         self.created_us.setdefault(partition, event.time_us)
         if before is None or before.leader_epoch != after.leader_epoch:
-            election = Election(after.leader, after.leader_epoch, offset, event.index, event.time_us, before)
+            election = Election(
+                leader=after.leader,
+                leader_epoch=after.leader_epoch,
+                offset=offset,
+                event=event.index,
+                time_us=event.time_us,
+                before=before,
+                after=after,
+            )
             self.elections[partition, after.leader_epoch] = election
         if before is not None and before.replicas != after.replicas:
             self.has_reassigned = True

@@ -15,6 +15,8 @@ other rule notices that, unless broker 2 lacks a committed record just then.
 or lowers an epoch is not checked.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
@@ -23,6 +25,7 @@ from fencepost.checkers.state.metadata_view import NO_LEADER, Election, Partitio
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
 
@@ -40,6 +43,7 @@ class Elections(BaseChecker):
     name = "elections"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (CLEAN_ELECTION,)
+    due = MappingProxyType({CLEAN_ELECTION: ev.QuietEnd})
     needs = frozenset({ev.MetadataApplied.F})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -47,6 +51,10 @@ class Elections(BaseChecker):
         #: The partitions for which the setting has been on since their last change. A ZooKeeper-mode controller reads
         #: it some time before it writes the election.
         self._may_be_unclean: set[str] = set()
+
+    def is_due(self, event: Event) -> bool:
+        elections = self.state.metadata.elections.values()
+        return any(one.before is not None and _is_election(one.before, one.after) for one in elections)
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
