@@ -47,6 +47,7 @@ _WRITES_NAMED_OFFSET = 3
 _HANDLES_INPUT = 7
 _FIRST_CONTRARY = 3
 _LAST_TAKEOVER = 2.5
+_NEXT_COORDINATOR = 4
 _CITED = 3
 _IN_NO_PASSING_RUN = 1.5
 #: The factors for an event that is only background, such as the setup, and for one that repeats an earlier one.
@@ -212,7 +213,7 @@ def _prefer_handling(candidates: Candidates, partition: str, offset: int) -> boo
 
 
 def _prefer_origins(candidates: Candidates) -> None:
-    """Prefer the two places where a failure usually begins."""
+    """Prefer the places where a failure usually begins."""
     subject = candidates.subject
     # What is wrong spreads, so the first node that contradicts the cluster's state is the likeliest origin.
     contrary = [one for one in candidates if one.closeness == Closeness.SUBJECT and strength(one.remarks) >= CONTRARY]
@@ -222,6 +223,12 @@ def _prefer_origins(candidates: Candidates) -> None:
     latest_first = list(candidates.past.earlier(subject.end, ev.ControllerClaimed))
     if subject.is_overdue and len(latest_first) > 1:
         candidates.of_event(latest_first[0]).score += _LAST_TAKEOVER
+    # A group or a transaction that is stuck was often not taken up by the next coordinator.
+    if subject.is_overdue and subject.has_coordinator:
+        loads = candidates.past.all(ev.CoordinatorLoaded, ev.TxnCoordinatorLoaded)
+        later = [one for one in loads if one.key in subject.keys and subject.onset_us < one.time_us <= subject.last_us]
+        if later:
+            candidates.of_event(later[0]).score += _NEXT_COORDINATOR
 
 
 def _prefer_recent(candidates: Candidates) -> None:
