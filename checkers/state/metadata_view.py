@@ -99,13 +99,19 @@ def partition_after(before: PartitionMetadata | None, kind: str, fields: RecordF
 class Election(NamedTuple):
     """A committed change of a partition's leader epoch; `before` is None for a new partition."""
 
-    leader: int
-    leader_epoch: int
     offset: int
     event: int
     time_us: int
     before: PartitionMetadata | None
     after: PartitionMetadata
+
+    @property
+    def leader(self) -> int:
+        return self.after.leader
+
+    @property
+    def leader_epoch(self) -> int:
+        return self.after.leader_epoch
 
 
 @dataclass(slots=True)
@@ -349,15 +355,7 @@ class MetadataView(Consumer):
         self._topic_partitions[topic_id][partition] = None
         self.created_us.setdefault(partition, event.time_us)
         if before is None or before.leader_epoch != after.leader_epoch:
-            election = Election(
-                leader=after.leader,
-                leader_epoch=after.leader_epoch,
-                offset=offset,
-                event=event.index,
-                time_us=event.time_us,
-                before=before,
-                after=after,
-            )
+            election = Election(offset, event.index, event.time_us, before, after)
             self.elections[partition, after.leader_epoch] = election
         if before is not None and before.replicas != after.replicas:
             self.has_reassigned = True
