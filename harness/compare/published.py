@@ -1,7 +1,7 @@
 """Published figures for ZooKeeper and KRaft, and the corresponding results of a comparison.
 
 `fencepost compare` times events such as a failover in simulated clusters of several sizes. Below each table it prints
-the `CLAIMS` about that event, so that the reader can judge the simulation. The published clusters are mostly larger
+the `CLAIMS` about that event, so that the reader can check the simulation. The published clusters are mostly larger
 than the simulated ones, so our results are extrapolated along a straight line.
 
 `comparison.figures(what, mode, partitions)` gives the durations of one measurement by name, in microseconds. For

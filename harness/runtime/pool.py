@@ -178,8 +178,9 @@ class Pool:
         """Terminate all workers, including busy ones."""
         for worker in self._workers:
             worker.process.terminate()
+        deadline_s = time.monotonic() + _CLEANUP_S
         for worker in self._workers:
-            worker.process.join(_CLEANUP_S)
+            worker.process.join(max(0, deadline_s - time.monotonic()))
             worker.process.kill()  # If it hangs, Python would wait for it at exit, without a limit.
             worker.connection.close()
         self._workers.clear()

@@ -153,8 +153,8 @@ class _Lenient(_Exact):
     def _recipe(self, value: Any) -> Any:
         """Return how to pickle an instance: a reduce tuple, NotImplemented for the usual way, or None if impossible.
 
-        The user's object may have unavailable attributes. That of a library comes whole or not at all, which a trial
-        round trip decides. An exception that fails the trial is rebuilt without its constructor.
+        The user's object may have unavailable attributes. That of a library comes whole or not at all, which a test
+        round trip decides. An exception that fails the test is rebuilt without its constructor.
         """
         kind = type(value)
         if kind.__module__.startswith(str(__package__)):
