@@ -1,8 +1,8 @@
 """Properties of librdkafka and its bindings (confluent-kafka for Python, Go and .NET, kcat), under Java's names.
 
 librdkafka's properties are recognized by a name such as `sasl.username` in a file without Java's names, or by
-`--client-library`. Names and defaults are those of 2.x (its CONFIGURATION.md): no idempotence, and
-`message.timeout.ms=300000`.
+`--client-library`. Names and defaults are those of 2.x (its CONFIGURATION.md): no idempotence,
+`message.timeout.ms=300000` and `isolation.level=read_committed`.
 """
 
 from collections.abc import Sequence
@@ -121,6 +121,8 @@ def as_javas(properties: Sequence[Property], scope: str) -> tuple[list[Property]
         del items["metadata.max.age.ms"]
     if scope == "producer":
         _add_producer_defaults(items)
+    else:
+        items.setdefault("isolation.level", Property("isolation.level", "read_committed", DEFAULTS))
     return list(items.values()), unused
 
 

@@ -74,7 +74,10 @@ def test_librdkafkas_defaults_and_names(write):
     assert (config.retries, config.enable_idempotence, config.max_in_flight_requests) == (3, True, 5)
     assert config.request_timeout_us < config.delivery_timeout_us == 5_000_000
     asked = spec_of("--consumer-properties", write("group.id=a\nauto.offset.reset=smallest\nfetch.wait.max.ms=9"))
-    assert (asked.auto_offset_reset, asked.spec.consumer_properties) == ("earliest", {"fetch.max.wait.ms": "9"})
+    assert asked.auto_offset_reset == "earliest"
+    assert asked.spec.consumer_properties == {"fetch.max.wait.ms": "9", "isolation.level": "read_committed"}
+    asked = spec_of("--consumer-properties", write("fetch.wait.max.ms=9\nisolation.level=read_uncommitted"))
+    assert asked.spec.consumer_properties["isolation.level"] == "read_uncommitted"
     assert spec_of("--consumer-properties", write("group.id=a")).auto_offset_reset == "latest"
     assert spec_of().auto_offset_reset is None
 
