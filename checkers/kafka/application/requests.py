@@ -19,13 +19,24 @@ from typing import NamedTuple
 from fencepost.checkers.core.observations import NEVER, weak_settings
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.application.facts import Facts
-from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Log, Partition, Read, Reader, Send, Sequenced
+from fencepost.checkers.kafka.guarantees.traffic import (
+    Batch,
+    Commit,
+    Log,
+    Partition,
+    Read,
+    Reader,
+    Send,
+    Sequenced,
+    Stored,
+)
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import ACKS_ALL
 
 #: Real brokers are polled again within this time.
@@ -108,6 +119,8 @@ class ApplicationReader(Reader):
         self._deleted: list[Partition] = []
         self._deletions: dict[str, int] = {}
         self._sends: dict[str, Send] = {}
+        #: (output topic, number of known batches) -> id -> the input partitions that have it
+        self._origins: dict[tuple[str, int], dict[str | None, set[str]]] = {}
         #: (producer id, epoch) -> the acknowledged batches and commits of its open transaction
         self._pending: dict[tuple[int, ...], list[Send | ev.AppCommit]] = {}
 
@@ -122,6 +135,28 @@ class ApplicationReader(Reader):
         exits = (index for instance, index in self.facts.exits if instance == earlier.owner)
         has_exited = any(earlier.sent.index < index <= later.sent.index for index in exits)
         return (earlier.owner, earlier.life) == (later.owner, later.life) and not has_exited
+
+    def are_independent(self, one: Stored, other: Stored) -> bool:
+        """They are if a pipeline has made them from different input partitions, and they share no key."""
+        if self.facts.expect != "each" or one.send not in self.contents or other.send not in self.contents:
+            return False
+        first, second = self.contents[one.send], self.contents[other.send]
+        if first.keys[one.place] is not None and first.keys[one.place] == second.keys[other.place]:
+            return False
+        origins = self._origins_of(topic_of(str(one.send.sent.key)))
+        own, others = origins.get(first.ids[one.place]), origins.get(second.ids[other.place])
+        return own is not None and others is not None and own.isdisjoint(others)
+
+    def _origins_of(self, output: str) -> dict[str | None, set[str]]:
+        key = output, len(self.contents)
+        if key not in self._origins:
+            found = self._origins[key] = {}
+            inputs = [topic for sources, sinks in self.facts.topics if output in sinks for topic in sources]
+            for partition in self.of_topics(inputs):
+                for send in self.contents.keys() & partition.sends:
+                    for name in filter(None, self.contents[send].ids):
+                        found.setdefault(name, set()).add(partition.key)
+        return self._origins[key]
 
     def of_topics(self, topics: list[str]) -> list[Partition]:
         """Return the partitions of these topics. A deleted topic counts unless it was created and used again."""

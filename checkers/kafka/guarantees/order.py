@@ -10,9 +10,13 @@ is at offset 9 and "p1-4" at offset 11.
 
 Only sends of one channel have an order. A record's place is that of its first send and of its first copy. A process
 that takes over from another, for example after an error has ended that, has an order of its own.
+
+*NoReorderedWrite.* A pipeline's input partitions have no order among each other. So after a failed send, it may turn to
+another partition before it processes the failed input again, unless the two outputs have the same key. This needs
+`--expect each`, where an output's id names its input.
 """
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import NamedTuple
 
@@ -38,16 +42,43 @@ def find_reordered(partition: Partition, log: Log, reader: Reader) -> Damage | N
     """
     latest: dict[Hashable, _Placed] = {}
     late: list[tuple[_Placed, _Placed]] = []
+    in_order: list[_Placed] = []
     for placed in _placed(partition, log, reader):
         first, kept = placed.first, placed.stored.send
         # The retry of a producer without an id shows that two connections are the same producer's.
         channels = [first.channel] if first.is_idempotent else [first.channel, kept.channel]
         ahead = max((latest[one] for one in channels if one in latest), key=lambda one: one.first.number, default=None)
-        if ahead is not None and first.number < ahead.first.number and not _is_in_sequence(ahead.first, first):
-            late.append((placed, ahead))
-        else:
+        if ahead is None or first.number >= ahead.first.number or _is_in_sequence(ahead.first, first):
             latest.update(dict.fromkeys(channels, placed))
+        elif (
+            wrong := _wrongly_ahead(placed, chain([ahead], _sent_after(first, channels, in_order)), reader)
+        ) is not None:
+            late.append((placed, wrong))
+            continue
+        in_order.append(placed)
     return _damage(partition, log, late, reader) if late else None
+
+
+def _sent_after(first: Send, channels: Sequence[Hashable], records: Iterable[_Placed]) -> Iterator[_Placed]:
+    for one in records:
+        if one.first.number > first.number and (one.first.channel in channels or one.stored.send.channel in channels):
+            yield one
+
+
+def _wrongly_ahead(placed: _Placed, overtaking: Iterable[_Placed], reader: Reader) -> _Placed | None:
+    """Return the first that had to stay behind a record. That is any, unless the application has made it anew."""
+    is_new = _is_made_anew(placed.first, placed.stored)
+    for one in overtaking:
+        offset, send, place = one.stored
+        records = (Stored(offset + step, send, place + step) for step in range(one.size))
+        if not (is_new and all(reader.are_independent(placed.stored, record) for record in records)):
+            return one
+    return None
+
+
+def _is_made_anew(first: Send, stored: Stored) -> bool:
+    """Whether a record has another timestamp than in its first send. A library's retry usually keeps that."""
+    return first is not stored.send and stored.send.stamps[stored.place] not in first.stamps
 
 
 def _is_in_sequence(one: Send, other: Send) -> bool:
@@ -110,10 +141,9 @@ def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]],
 
 
 def _blame(first: Send, stored: Stored) -> Blame:
-    kept = stored.send
-    if first is kept:
+    if first is stored.send:
         return Party.CLUSTER.blamed()
-    if kept.stamps[stored.place] not in first.stamps:
+    if _is_made_anew(first, stored):
         return Party.APPLICATION.blamed(
             "a failed record was sent again with a new timestamp, as by the application's own retry, after a later "
             "one had succeeded",

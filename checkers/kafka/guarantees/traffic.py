@@ -226,6 +226,10 @@ class Reader(Consumer):
         """Whether one process may have made both sends."""
         return True
 
+    def are_independent(self, one: Stored, other: Stored) -> bool:
+        """Whether two records of a partition could have been written in either order without any fault."""
+        return False
+
     def why_misplaced(self, partition: Partition, send: Send) -> Cause:
         """Return what else can explain a record that is repeated or out of order."""
         return NO_CAUSE

@@ -367,3 +367,29 @@ def test_the_library_is_suspected_only_if_all_skipped_output_was_overtaken(
     run = pipeline().produce("a", FAIL, None, producer=[7, 0, 0], error=error).produce(written, producer=producer)
     (violation,) = run.commit(3).check().violations
     assert ("client library" in violation.message) == may_be_library
+
+
+@pytest.mark.parametrize(
+    ("failed", "written", "key", "is_reordered"),
+    [
+        ("a", "xy A b", None, False),
+        ("ab", "x A y B", None, False),
+        ("a", "xy A b", "k", True),
+        ("a", "xy a b", None, True),  # the library's retry
+        ("a", "b xy A", None, True),
+        ("a", "xby A", None, True),
+        ("ab", "xy B A", None, True),
+        ("a", "? xy A b", None, True),
+        ("a", "z xy A b", None, True),
+    ],
+)
+def test_a_pipeline_may_turn_to_another_partition_after_a_failed_send(
+    failed: str, written: str, key: str | None, is_reordered: bool
+) -> None:
+    run = Run().produce("ab", to="in-0").produce("xy", to="in-1").end_setup().fetch().fetch(of="in-1")
+    for record in failed:
+        run.produce(record, FAIL, None, keys=key or record)
+    for batch in written.split():
+        run.produce(batch, keys=[key or record for record in batch.lower()])
+    result = run.commit(2).commit(2, of="in-1").check()
+    assert list(result.counts) == ["NoReorderedWrite"] * is_reordered
