@@ -110,4 +110,22 @@ class ControllerElection:
         value = {"next_offset": offset_of(stat.mzxid + 1), "epoch_start_offset": offset_of(stat.mzxid)}
         parts.node.observe("controller-claimed", value=value, controller_epoch=epoch)
         parts.node.at_point("controller.claimed")
+        parts.events.if_expired(self._move_controller)
         self._failover()
+
+    def _move_controller(self) -> None:
+        """Plan: give up the role after a failed failover, whose context is incomplete (triggerControllerMove).
+
+        A request can report an expired session well before the client learns of it. Kafka tries once, and may
+        serve with that context until then. The model keeps trying.
+        """
+        if self._parts.client.is_session_over:
+            return
+        self._parts.events.if_expired(self._move_controller)
+        self.maybe_resign()
+        self._parts.events.do(self._delete_own_znode)
+
+    def _delete_own_znode(self) -> None:
+        if self._parts.is_active:
+            self._parts.zk.write([zk.DeleteOp(znodes.CONTROLLER)], ignore_results)
+            self._parts.events.do(self.maybe_resign)

@@ -7,7 +7,7 @@ after it, in order, and before the steps that its callers planned earlier, like 
 work.
 
 An event that finds its controller epoch outdated ends at once, and the controller checks which broker is active
-(ControllerMovedException). An event that finds its session expired just ends.
+(ControllerMovedException). An event that finds its session expired just ends, unless it has called `if_expired`.
 """
 
 from collections import deque
@@ -35,12 +35,14 @@ class ControllerEvent:
 
     started: called when its processing begins.
     failed: called with NOT_CONTROLLER if it is dropped from the queue, or UNKNOWN_SERVER_ERROR if it is aborted.
+    expired: its last step after a SessionExpiredError.
     """
 
     process: Callable[..., None]
     args: tuple[Any, ...]
     started: Callable[[], None] | None
     failed: Callable[[str], None] | None
+    expired: Callable[[], None] | None = None
 
 
 class ControllerEventManager:
@@ -104,6 +106,11 @@ class ControllerEventManager:
         """Plan a step. It runs after the current step and the steps that this has already planned."""
         self._plan.append((step, args))
 
+    def if_expired(self, step: Callable[[], None]) -> None:
+        """Run this step instead of the rest of the current event, if that finds its session expired."""
+        assert self._event is not None
+        self._event.expired = step
+
     def block(self) -> None:
         """Suspend the event until `unblock`."""
         self._blocked = True
@@ -126,7 +133,9 @@ class ControllerEventManager:
             except ControllerMovedError:
                 self._abandon(self.on_moved)
             except SessionExpiredError:
-                self._abandon(None)
+                assert self._event is not None
+                last, self._event.expired = self._event.expired, None
+                self._abandon(last)
             if self._node.incarnation != self._incarnation:
                 return
             while self._plan:

@@ -110,6 +110,7 @@ class KafkaZkClient:
         self._state = ""
         self._waiting: deque[tuple[ZkBatch, int]] = deque()
         self._in_flight = 0
+        self._is_closed = False
         self.change_handlers: dict[str, WatchHandler] = {}
         self.child_handlers: dict[str, WatchHandler] = {}
         self.session_listeners: list[SessionListener] = []
@@ -120,11 +121,18 @@ class KafkaZkClient:
 
     def close(self) -> None:
         """End the session."""
+        self._is_closed = True
         self._session.close()
 
     def abandon(self) -> None:
         """Disconnect as in a crash. Pending operations fail with SESSIONEXPIRED."""
+        self._is_closed = True
         self._session.abandon()
+
+    @property
+    def is_session_over(self) -> bool:
+        """Whether it has closed its session, or has learned that it expired."""
+        return self._is_closed or self._state == EXPIRED
 
     @property
     def last_zxid(self) -> int:
