@@ -92,6 +92,7 @@ from fencepost.checkers.kafka.zookeeper.client_losses import ClientLosses
 from fencepost.checkers.kafka.zookeeper.client_reads import ClientReads
 from fencepost.checkers.kafka.zookeeper.client_service import ClientService
 from fencepost.checkers.kafka.zookeeper.client_writes import ClientWrites
+from fencepost.checkers.kafka.zookeeper.failover import Failover
 from fencepost.checkers.kafka.zookeeper.log import ZooKeeperLog
 from fencepost.checkers.kafka.zookeeper.registration import EligibleMembers, ZkRegistration
 from fencepost.checkers.kafka.zookeeper.sessions import ZooKeeperSessions
@@ -170,6 +171,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     LaggingFollowers,
     PreferredLeaders,
     ZkRegistration,
+    Failover,
     EligibleMembers,
     ZooKeeperLog,
     ZooKeeperSessions,

@@ -1,8 +1,11 @@
 """Records each write that ZooKeeper commits for a controller of an older epoch than /controller_epoch has.
 
 This happens at the commit, so it covers every znode, and writes whose response is lost or which the controller does not
-report. It applies to a KRaft controller in a migration too.
+report. It applies to a KRaft controller in a migration too, which also must not take /controller from the leader
+of a later quorum epoch.
 """
+
+from typing import Any
 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.seen_epochs import EpochKind
@@ -18,11 +21,18 @@ from fencepost.model.zookeeper.data_tree import DataTree
 _UNFENCED = (znodes.FEATURE, znodes.PRODUCER_ID_BLOCK)
 
 
+class _Claims:
+    """quorum_epoch: that of the last claim of /controller."""
+
+    quorum_epoch = -1
+
+
 def witness_write(simulation: Simulation, server: int, tree: DataTree, transaction: txns.Transaction) -> None:
     """Take a transaction that the server has applied to its tree, and knows to be committed."""
     sender = simulation.shared(SentWrites).senders.pop((transaction.session_id, transaction.cxid), None)
     if sender is None:
         return
+    _witness_claim(simulation, server, transaction)
     stored = tree.get(znodes.CONTROLLER_EPOCH)
     # An election writes that znode itself, and so begins the epoch of its sender.
     if stored is None or stored.mzxid >= transaction.zxid or int(stored.data) <= sender.controller_epoch:
@@ -33,7 +43,23 @@ def witness_write(simulation: Simulation, server: int, tree: DataTree, transacti
     claims = (one for one in simulation.recorder.events if isinstance(one, ev.ControllerClaimed | ev.MigrationClaimed))
     claim = next((one.index for one in claims if one.controller_epoch == int(stored.data)), None)
     value = stale_obeyed(f"write to {change.path}", sender.node, EpochKind.CONTROLLER, "accepted", claim)
-    epochs = {"message_epoch": sender.controller_epoch, "seen_epoch": int(stored.data)}
+    _record(simulation, server, value, sender.controller_epoch, int(stored.data))
+
+
+def _witness_claim(simulation: Simulation, server: int, transaction: txns.Transaction) -> None:
+    for change in changes_of(transaction.body):
+        if isinstance(change, txns.CreateTxn) and change.path == znodes.CONTROLLER:
+            claims, epoch = simulation.shared(_Claims), change.data.kraft_controller_epoch
+            if 0 <= epoch < claims.quorum_epoch:  # a ZooKeeper-mode controller has -1
+                value = stale_obeyed(
+                    f"write to {change.path}", change.data.broker_id, EpochKind.QUORUM, "accepted", None
+                )
+                _record(simulation, server, value, epoch, claims.quorum_epoch)
+            claims.quorum_epoch = epoch
+
+
+def _record(simulation: Simulation, server: int, value: dict[str, Any], epoch: int, seen_epoch: int) -> None:
+    epochs = {"message_epoch": epoch, "seen_epoch": seen_epoch}
     simulation.recorder.observe(simulation.scheduler.now_us, ev.StaleObeyed.F, server, None, value, None, epochs)
 
 

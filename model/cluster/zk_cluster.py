@@ -87,11 +87,14 @@ class ZkCluster(SimulatedCluster):
             "zookeeper-leader": [server.node_id for server in self.ensemble.values() if server.is_leading],
         }
 
-    def expire_session(self, node_id: int) -> bool:
+    def session_of(self, node_id: int) -> int | None:
+        """Return the id of a server's ZooKeeper session, or None if it has no client."""
         broker = self.nodes[node_id].broker if node_id in self.nodes else None
-        if broker is None:
-            return False
-        return any(server.expire_session(broker.client.session_id) for server in self.ensemble.values())
+        return None if broker is None else broker.client.session_id
+
+    def expire_session(self, node_id: int) -> bool:
+        session_id = self.session_of(node_id)
+        return session_id is not None and any(server.expire_session(session_id) for server in self.ensemble.values())
 
     def delete_controller(self) -> bool:
         """Force an election as an operator would: `zookeeper-shell ... delete /controller`."""

@@ -126,6 +126,11 @@ class MigrationDriver:
         """The driver's state as plain data."""
         return {"state": self.state, "zk_controller_epoch": self._context.epoch, "behind": len(self._changes)}
 
+    @property
+    def session_id(self) -> int:
+        """The id of its ZooKeeper session."""
+        return self._client.session_id
+
     def is_caught_up(self, end_offset: int | None) -> bool:
         """Whether ZooKeeper holds all metadata up to that offset (ZkWriteBehindLag is 0)."""
         is_idle = not self._changes and not self._is_behind and not self._events.size

@@ -38,17 +38,20 @@ class MigrationZk(ControllerZk):
 
     def claim(self, epoch: int, then: Callable[..., None], *context: Any) -> None:
         """Plan: become the controller of the ZooKeeper-mode brokers, for this quorum epoch."""
-        reads = [zk.GetDataOp(znodes.CONTROLLER), zk.GetDataOp(znodes.CONTROLLER_EPOCH)]
+        # The epoch comes first, so that a claim between the two reads fails the check of its version.
+        reads = [zk.GetDataOp(znodes.CONTROLLER_EPOCH), zk.GetDataOp(znodes.CONTROLLER)]
         self.ask(reads, self._on_controller_read, epoch, then, context)
 
     def _on_controller_read(
         self, outcomes: list[ZkOutcome], epoch: int, then: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
-        controller, stored = outcomes[0].result, outcomes[1].result
+        stored, controller = outcomes[0].result, outcomes[1].result
         own = znodes.ControllerZnode(self._node.node_id, epoch)
         if stored.stat is None or self.is_claimed_since(controller.value, own):
             raise ControllerMovedError
         if controller.value == own:  # our own earlier attempt, whose response was lost
+            if controller.stat is None or controller.stat.mzxid != stored.stat.mzxid:
+                raise ControllerMovedError  # it was committed between the two reads
             self._become_active(int(stored.value), stored.stat, then, context)
             return
         new_epoch = self.next_controller_epoch(int(stored.value), epoch)

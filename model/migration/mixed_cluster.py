@@ -88,6 +88,13 @@ class MixedCluster(ZkCluster):
             self.nodes[broker_id] = ZkKafkaNode(*host, self._zookeeper, composer, self.zookeepers)
         return self.nodes[broker_id]
 
+    def session_of(self, node_id: int) -> int | None:
+        """A controller has a session while it takes part in the migration."""
+        if node_id not in self.migration_controllers:
+            return super().session_of(node_id)
+        driver = self.migration_controllers[node_id].driver
+        return None if driver is None else driver.session_id
+
     def delete_controller(self) -> bool:
         """Delete /controller, unless the quorum has claimed it: that would be an unintended rollback."""
         owners = [

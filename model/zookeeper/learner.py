@@ -175,6 +175,7 @@ class Learner:
             self._history_zxid = begin.transactions[-1].zxid
         elif begin.snapshot is not None:
             self._history_zxid = begin.snapshot.zxid
+        self.peer.storage.note_history(self._epoch, self._history_zxid)
         if begin.kind == zab.SNAP:
             assert begin.snapshot is not None
             self._snapshot = begin.snapshot

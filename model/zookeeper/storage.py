@@ -44,6 +44,8 @@ class Storage:
         self._syncing = False
         self._saving = False
         self._installing = False
+        #: The epoch and the last zxid of the history that a leader has sent last.
+        self._history = (0, 0)
 
     # --- epochs -------------------------------------------------------------------------------------------------------
 
@@ -82,8 +84,18 @@ class Storage:
         """Write and sync the accepted epoch, then call `then`."""
         self._write_epoch(self._accepted, epoch, then, args)
 
+    def note_history(self, epoch: int, zxid: int) -> None:
+        """Note up to where the leader of this epoch has sent its history. Only the observations depend on it."""
+        self._history = epoch, zxid
+
     def enter_epoch(self, epoch: int, then: Then, *args: Any) -> None:
-        """Write and sync the current epoch, then call `then`."""
+        """Write and sync the current epoch, then call `then`.
+
+        In the next election that file promises the leader's history. It is recorded if that is not durable yet.
+        """
+        history_epoch, zxid = self._history
+        if history_epoch == epoch > self.durable_current_epoch and zxid > self.synced_zxid:
+            self._node.observe_promise("zxid", zxid, self.synced_zxid)
         self._write_epoch(self._current, epoch, then, args)
 
     def _write_epoch(self, file: Cell[int], epoch: int, then: Then, args: tuple[Any, ...]) -> None:

@@ -14,7 +14,7 @@ _SLOW_CONTROLLER = "slow controller"
 
 @kind
 class ExpireSession(ProcessKind):
-    """Ends the broker's ZooKeeper session at once.
+    """Ends the ZooKeeper session of a broker, or of a migration's controller, at once.
 
     Stands for: an operator ends the session, or a clock jumps.
     """

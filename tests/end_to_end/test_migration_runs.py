@@ -285,3 +285,11 @@ def test_the_copy_is_atomic_even_if_it_is_larger_than_a_batch() -> None:
     result = run(with_steady_workload(spec))
     assert result.verdict == "valid"
     assert max(len(event.value["records"]) for event in result.events if event.f == "metadata-write") > 8
+
+
+def test_the_session_of_the_migration_driver_can_be_ended():
+    fault = {"kind": "expire-session", "at_point": {"point": "migration.dual-write"}, "target": "here"}
+    result = run(RunSpec(1, "migration", duration_us=10_000_000, faults=[fault]))
+    assert result.verdict == "valid"
+    [ended] = [event for event in result.events if event.f == "expire-session"]
+    assert (ended.error, ended.node in result.header.controllers) == (None, True)

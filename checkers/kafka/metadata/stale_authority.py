@@ -15,6 +15,7 @@ seen only in the response.
 
 *NoStaleAuthority.* ZooKeeper must commit no write of a controller whose epoch is older than that in /controller_epoch,
 whatever the znode, and even if the response is lost. As in Kafka, /feature and the blocks of producer ids are exempt.
+In a migration, no KRaft controller may take /controller from one of a later quorum epoch.
 
 *NoStaleAuthority.* Each write has the writer's epoch: votes and changes of the metadata log, Zab's promises, roles and
 transactions, a leader's appends, high watermarks and ISR proposals, and a coordinator's loads, offsets and transaction

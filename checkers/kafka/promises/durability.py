@@ -10,6 +10,7 @@ leader's history, it stores it as its "current epoch". `compared` counts a check
 possible.
 
 *DurableBeforePromised.* Example: a learner acknowledges epoch 5 while the fsync of its accepted epoch is still running.
+Or it writes 5 as its current epoch before it has synced that leader's history.
 
 *PromiseKept.* Example: a voter votes in epoch 5, becomes a follower, and writes its state file without the vote. Or a
 follower truncates records that it has fetched from the leader of its current epoch. `VoteOncePerEpoch`,

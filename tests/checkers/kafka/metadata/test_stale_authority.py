@@ -11,6 +11,7 @@ from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories import vocabulary as ev
+from fencepost.model.migration.migration_zk import MigrationZk
 from fencepost.model.protocol import data, raft
 from fencepost.model.protocol import zk_controller as control
 from fencepost.model.protocol import zookeeper as zk
@@ -19,6 +20,7 @@ from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.broker_events import BrokerEvents
 from fencepost.model.zk_controller.kafka_zk_client import ignore_results
+from fencepost.nemesis.core.faults import Fault
 
 STALE = ["NoStaleAuthority"]
 
@@ -155,3 +157,23 @@ def test_a_zookeeper_server_applies_no_transaction_in_an_epoch_that_it_has_promi
     history.observe("promise", 1, {"what": "accepted epoch", "promised": 5, "durable": 5})
     history.observe("zk-apply", 1, {"zxid": 1, "digest": "d"}, current_epoch=epoch)
     assert broken_rules(history.header, history.recorder.events, StaleAuthority) == rules
+
+
+@pytest.mark.parametrize(("is_checked", "rules"), [(True, []), (False, STALE)])
+def test_a_deposed_migration_driver_must_not_claim_the_controller_znode(monkeypatch, is_checked, rules):
+    """It is paused in its first request of the claim, until its successor has claimed."""
+    if not is_checked:
+        monkeypatch.setattr(MigrationZk, "is_claimed_since", lambda *_: False)
+    claim = MigrationZk.claim
+
+    def claim_and_pause(store, *arguments):
+        monkeypatch.setattr(MigrationZk, "claim", claim)
+        store.ask([zk.GetDataOp(znodes.MIGRATION)], lambda _: claim(store, *arguments))
+        pause = Fault("pause", 900_000, target=f"node {store._node.node_id}", at_us=execution.cluster.now_us)
+        execution.injector.add([pause])
+
+    monkeypatch.setattr(MigrationZk, "claim", claim_and_pause)
+    execution = Execution(RunSpec(1, "migration", duration_us=10_000_000, workload=[], faults=[]))
+    execution.run_until(9_000_000)
+    assert execution.injector.fired == [0]
+    assert broken_rules(execution.header, execution.recorder.events, StaleAuthority) == rules

@@ -7,6 +7,9 @@ from checked_history import broken_rules, result_of
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.promises.durability import Promises
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.zookeeper.learner import Learner
 
 
 def broken(history: WrittenHistory) -> list[str]:
@@ -89,3 +92,23 @@ def test_blocks_of_producer_ids_do_not_overlap(first: int, is_wrong: bool) -> No
     promise(history, "producer id block", [0, 1000], node=11)
     promise(history, "producer id block", [first, first + 1000], node=12)
     assert broken(history) == ["PromiseKept"] * is_wrong
+
+
+@pytest.mark.parametrize(("is_swapped", "rules"), [(False, set()), (True, {"DurableBeforePromised"})])
+def test_a_learner_syncs_the_history_before_it_writes_the_current_epoch(monkeypatch, is_swapped, rules):
+    """Both are durable when it acknowledges the leader."""
+    persist = Learner._persist_history
+
+    def epoch_first(learner, zxid):
+        learner.peer.storage.enter_epoch(learner._epoch, persist, learner, zxid)
+
+    if is_swapped:
+        monkeypatch.setattr(Learner, "_persist_history", epoch_first)
+    faults = [
+        {"kind": "kill", "at": "1s", "duration": "2s", "target": "zookeeper-follower"},
+        {"kind": "create-topic", "at": "2s", "topic": "orders"},
+        {"kind": "kill", "at": "2900ms", "duration": "2s", "target": "zookeeper-leader"},
+    ]
+    execution = Execution(RunSpec(1, "zk", workload=[], faults=faults))
+    execution.run_until(6_000_000)
+    assert set(broken_rules(execution.header, execution.recorder.events, Promises)) == rules
