@@ -6,6 +6,8 @@ import pytest
 from live_cluster import MS, SECOND
 from live_zk_cluster import LiveZkCluster
 
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol import errors
@@ -214,6 +216,25 @@ def test_stop_replica_deletes_only_in_its_epoch(live: LiveZkCluster) -> None:
     assert stop(4) == ((("orders", 0), errors.FENCED_LEADER_EPOCH),)
     assert stop(EPOCH_DURING_DELETE) == ()
     assert "orders-0" not in live.broker(broker).replica_manager.partitions
+
+
+@pytest.mark.parametrize(("bugs", "is_refused"), [((), False), (("LATE-CONTROL-REQUEST",), True)])
+def test_a_stop_replica_is_stale_only_on_a_connection_that_its_controller_has_given_up(bugs, is_refused):
+    """So campaigns name `is_stale_stop` as never refusing: the model's own check of late requests comes first.
+
+    One controller sends its leader epochs in order, and the controller epoch fences those of an earlier one.
+    """
+    topic = {"key": "orders", "partitions": 1, "replication_factor": 3, "configs": {}, "retry": True}
+    faults = [
+        {"kind": "hold-message", "at_point": {"point": "sent:StopReplicaRequest"}, "duration": "7s"},
+        {"kind": "reassign-partition", "at": "2s", "partition": "orders-0", "replicas": [1, 2]},
+        {"kind": "reassign-partition", "at": "3s", "partition": "orders-0", "replicas": [1, 2, 3]},
+    ]
+    workload = [{"at_us": 1_000_000, "client": 0, "f": "create-topic", **topic}]
+    execution = Execution(RunSpec(1, "zk", bugs=bugs, workload=workload, faults=faults), counts_refusals=True)
+    execution.run_until(10_000_000)
+    assert execution.refusals["zk_broker.control_requests.is_stale_stop"] == is_refused
+    assert "orders-0" in execution.cluster.nodes[3].broker.replica_manager.partitions
 
 
 # --- registration ---------------------------------------------------------------------------------------------------
