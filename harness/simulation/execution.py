@@ -7,6 +7,7 @@ The phases are scheduled in virtual time, so a run can be stopped and inspected 
 """
 
 from collections import Counter
+from collections.abc import Iterable, Sequence
 from typing import Any, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -42,6 +43,7 @@ from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, Eff
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.migration_cluster import MigrationCluster
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
@@ -115,11 +117,12 @@ class Execution:
         is_generated = spec.faults is None and not is_one_of_many
         self.header = self._header(config, named if is_generated else [])
         self.finished = False
-        self._load_clients()
+        self.load_clients(self.spec.workload or ())
         faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(self.spec.faults or ())]
         self.injector = Injector(self.cluster, faults, self._fault_stream)
         self.cluster.start()
         self.injector.start()
+        self._last_fault_sequence = self.cluster.simulation.scheduler.sequence
         self.cluster.schedule(self.phases.heal_us, self.injector.heal, self.phases.final_us - self.phases.heal_us)
         #: When the load ends, generated operations that were due before this time are dropped. Hand-written ones are
         #: kept.
@@ -131,6 +134,13 @@ class Execution:
 
     def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None) -> SimulatedCluster:
         return make_cluster(spec, config, self.recorder, refusals)
+
+    def add_faults(self, faults: Sequence[Fault]) -> None:
+        """Add future faults as if the spec had had them: each comes before the nodes' events of the same instant."""
+        scheduler = self.cluster.simulation.scheduler
+        since = scheduler.sequence
+        self.injector.add(faults)
+        scheduler.backdate(since, self._last_fault_sequence)
 
     def run_until(self, time_us: int) -> None:
         """Advance the run to `time_us`, or to its end if that is earlier."""
@@ -233,9 +243,10 @@ class Execution:
         """Return the random stream of one fault. Each has its own, so removing a fault does not change the others."""
         return self.cluster.simulation.streams(f"fault {index}")
 
-    def _load_clients(self) -> None:
+    def load_clients(self, workload: Iterable[dict[str, Any]]) -> None:
+        """Give the clients their operations. Until the heal, others at the same times may replace future ones."""
         by_client: dict[int, list[dict[str, Any]]] = {}
-        for operation in self.spec.workload or ():
+        for operation in workload:
             by_client.setdefault(operation["client"], []).append(operation)
         for index, client in enumerate(self.cluster.clients):
             client.load(by_client.get(index, []))

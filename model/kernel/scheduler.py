@@ -14,7 +14,8 @@ list, and only those that are not cancelled when the clock reaches the horizon g
 """
 
 from collections.abc import Callable
-from heapq import heappop, heappush
+from fractions import Fraction
+from heapq import heapify, heappop, heappush
 from typing import Any
 
 from fencepost.model.kernel.probes import Probes, Tracer
@@ -73,6 +74,13 @@ class Scheduler:
         entry[TIME_US] = self.now_us
         entry[SEQUENCE] = self.sequence
         heappush(self.heap, entry)
+
+    def backdate(self, since: int, behind: int) -> None:
+        """Order the heap's entries after the sequence number `since` as if they had come right after `behind`."""
+        for entry in self.heap:
+            if entry[SEQUENCE] > since:
+                entry[SEQUENCE] = behind + Fraction(entry[SEQUENCE], entry[SEQUENCE] + 1)
+        heapify(self.heap)
 
     @property
     def next_us(self) -> int:

@@ -1,4 +1,4 @@
-"""Bursts: many faults at fixed times within a few timeouts. Branches of the search use them.
+"""Bursts: many faults within a few timeouts. Branches of the search use them.
 
 Most episodes wait for a timeout, and the simulation spends that time on heartbeats. A restart or an operator changes
 the cluster at once. So a burst has many changes for its cost, and each meets the unfinished work of those before it.
@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import cycle
 
-from fencepost.nemesis.core.events import SENT
+from fencepost.nemesis.core.events import FAULT_BEGAN, SENT
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators import steps
@@ -22,15 +22,18 @@ from fencepost.nemesis.generators.steps.choices import (
     brief_us,
     fault_of,
     kind_with,
+    opt_in_kinds,
     outlasting_us,
     small_count,
 )
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
-from fencepost.nemesis.sequences.kraft import HERE, Target
+from fencepost.nemesis.sequences.kraft import HERE, Target, hit_by
 
 #: A handover takes a few messages and fsyncs, whatever the timeouts are.
 _SHORTEST_BEAT_US = 60 * MILLISECOND_US
+#: The time that a small change of the metadata takes, and the topic whose changes only fill the log.
+_CHANGE_US, _FILLING_TOPIC = 12 * MILLISECOND_US, "passing-c"
 #: No fault of churn lasts longer than this many beats.
 _LONGEST_BEATS = 4
 
@@ -68,7 +71,80 @@ def backlog(context: Context) -> list[Fault]:
     for beat in others:
         change = mix((next(work), 4), (_restart_broker, 3), (_move, 2))
         faults += change(_earlier(beat, beat.timeout_us))
+    if group.upstream == "zookeepers" and not group.is_quorum and rng.chance(1, 3):
+        faults.append(fault_of(others[-1], "expire-session", None, hit_by(first.next_name), 0))
     return faults
+
+
+def succession(context: Context) -> list[Fault]:
+    """Let several leaders in a row write what no follower gets, so that the logs diverge in more than one epoch.
+
+    This is the pattern of figure 8 in the Raft paper (Ongaro and Ousterhout, 2014).
+    """
+    return _succession_in_quorum(context) if context.group.is_quorum else _succession_by_operator(context)
+
+
+def _succession_in_quorum(context: Context) -> list[Fault]:
+    """Each leader is cut off as it takes over. Its predecessor returns then, and makes up the next majority."""
+    rng, group = context.rng, context.group
+    work, points = _work(context), (rng.choice(group.takeover), group.takeover[0])
+    faults, cuts = [replace(fault, name=None) for fault in next(work)(context)], list[Fault]()
+    # The first leader is cut off as it writes, or just before it gets the request.
+    trigger, target = rng.choice(((at(context, group.takeover[-2], on=group.member), HERE), (None, group.leader)))
+    for _ in range(rng.between(3, 6)):
+        cut = _cut_from_peers(context.after(*cuts), trigger, target, 4 * context.timeout_us)
+        later = context.after(*cuts, cut)
+        cuts.append(replace(cut, until=Trigger(FAULT_BEGAN, after=later.next_name)))
+        trigger, target = at(later, rng.choice(points), on={**group.member, "but": cut.name}), HERE
+    return faults + cuts
+
+
+def _succession_by_operator(context: Context) -> list[Fault]:
+    """The first leader stays cut off from its peers. An operator moves the role before anybody has noticed that."""
+    rng, beat_us = context.rng, context.timing.replica_lag_us // 8
+    beats = _beats(context, beat_us, rng.between(2, 5))
+    cut = _cut_from_peers(context, None, context.group.leader, (len(beats) + 1) * beat_us)
+    return [cut, *(fault for beat in beats for fault in _move(beat))]
+
+
+def attrition(context: Context) -> list[Fault]:
+    """Take away the followers one by one, and then the leader. The followers return in between, but cannot catch up."""
+    rng, group = context.rng, context.group
+    beat_us = rng.between(context.timeout_us // 6, context.timeout_us * 2 // 3)
+    first, second, _, last = _beats(context, beat_us, 4)
+    faults = [
+        _restart(first, group.follower, beat_us + rng.below(beat_us)),
+        _restart(second, {**group.follower, "but": first.next_name}, rng.between(beat_us // 8, beat_us)),
+    ]
+    behind = rng.weighted(((group.leader, 2), (hit_by(first.next_name), 1), (hit_by(second.next_name), 1)))
+    cut = _cut_from_peers(second.after(*faults), None, behind, 2 * beat_us + context.timeout_us)
+    return [*faults, cut, _restart(last, group.leader, rng.between(beat_us, context.timeout_us * 3 // 2))]
+
+
+def absence(context: Context) -> list[Fault]:
+    """Keep a follower away while it misses one change, and then so many others that it may need a snapshot."""
+    rng, work = context.rng, _work(context)
+    leaves, misses = _beats(context, _SHORTEST_BEAT_US * 2, 2)
+    # A topic's life takes about four times as many transactions of ZooKeeper as records of the quorum.
+    lives = rng.between(32, 60) // (4 if context.timing.side == "zk" else 1)
+    beats = _beats(misses, _CHANGE_US, 2 * lives)
+    name = rng.choice(("isolate", "pause", kind_with(context, (CRASH,))))
+    away = fault_of(
+        leaves, name, None, context.group.follower, beats[-1].at_us - leaves.at_us + context.timeout_us // 2
+    )
+    kinds = cycle(("create-topic", "delete-topic"))
+    filling = [Fault(next(kinds), 0, beat.at_us, topic=_FILLING_TOPIC) for beat in beats]
+    return [*next(work)(context), away, *next(work)(misses), *filling]
+
+
+def _cut_from_peers(context: Context, trigger: Trigger | None, target: Target, duration_us: int) -> Fault:
+    cut = fault_of(context, "cut-roles", trigger, target, duration_us)
+    return replace(cut, others=context.group.peers, direction=None)
+
+
+def _restart(context: Context, target: Target, duration_us: int) -> Fault:
+    """Shut a node down, or crash it."""
+    return fault_of(context, context.rng.choice(("shutdown", kind_with(context, (CRASH,)))), None, target, duration_us)
 
 
 def _beats(context: Context, beat_us: int, number: int) -> list[Context]:
@@ -91,11 +167,18 @@ def _work(context: Context) -> Iterator[Generator]:
     def reassign(beat: Context) -> list[Fault]:
         return [Fault("reassign-partition", 0, beat.at_us, partition=beat.group.partition)]
 
+    if context.group.is_quorum and opt_in_kinds(context) and context.rng.chance(2, 3):
+        return cycle((_use_opt_in_kind,))
     if context.timing.side == "zk" and not context.timing.is_migration and context.rng.chance(1, 2):
         return cycle((_expire_session,))
     if "create-topic" in context.group.requests and context.rng.chance(2, 3):
         return cycle((about_topic("create-topic"), about_topic("delete-topic")))
     return cycle((reassign, steps.request))
+
+
+def _use_opt_in_kind(context: Context) -> list[Fault]:
+    name = context.rng.choice(opt_in_kinds(context))
+    return [replace(fault_of(context, name, None, context.group.member, outlasting_us(context)), name=None)]
 
 
 def _blocked(context: Context, target: Target, duration_us: int) -> Fault:
@@ -154,10 +237,9 @@ def _expire_session(context: Context) -> list[Fault]:
 
 
 def _restart_broker(context: Context) -> list[Fault]:
-    if context.timing.side == "zk" and context.rng.chance(1, 2):
+    if context.timing.side == "zk" and not context.timing.is_migration and context.rng.chance(1, 2):
         return _expire_session(context)
-    name = context.rng.choice(("shutdown", kind_with(context, (CRASH,))))
-    return [fault_of(context, name, None, {"role": "broker"}, outlasting_us(context) // 2)]
+    return [_restart(context, {"role": "broker"}, outlasting_us(context) // 2)]
 
 
 def _restart_follower(context: Context) -> list[Fault]:

@@ -19,7 +19,6 @@ from fencepost.nemesis.generators.steps.choices import (
     DISCONNECT,
     LAG,
     MILLISECOND_US,
-    OTHER,
     PEER,
     REQUEST,
     SILENCE,
@@ -29,9 +28,9 @@ from fencepost.nemesis.generators.steps.choices import (
     fault_of,
     kind_with,
     leader_or_follower,
+    opt_in_kinds,
 )
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
-from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.traffic import HoldMessage
 from fencepost.nemesis.sequences.kraft import HERE, Target
 
@@ -157,7 +156,7 @@ def _leave_zombie(context: Context, scene: Scene) -> list[Fault]:
 
 def _use_opt_in_kind(context: Context, scene: Scene) -> list[Fault]:
     """Inject a kind that only this run has, such as a change of the voters."""
-    names = [name for name, _ in context.kinds.get(OTHER, ()) if KINDS[name].only_if_named]
+    names = opt_in_kinds(context)
     if not names:
         return _hit(context, scene)
     trigger = _trigger(context, scene, _moment(context, scene, scene.moments))
@@ -232,6 +231,28 @@ def outdating(context: Context, messages: Sequence[Moment]) -> list[Fault]:
         hold = replace(hold, until=Trigger(point, delay_us=delay_us, after=later.next_name))
     target = rng.weighted(((HERE, 5), (PEER, 3), (group.leader, 2), (group.follower, 1)))
     return _with_sequel(context, [hold, *_replace_node(later, _soon(later), target)], sometimes(_SEQUEL, 1, 4))
+
+
+def overtaking(context: Context, requests: Sequence[Moment]) -> list[Fault]:
+    """Stop a node at one of its requests, and change what it has read before. It then goes on with the same work."""
+    rng, group = context.rng, context.group
+    request = rng.choice(requests)
+    # The sender must not give up on its connection.
+    duration_us = rng.between(context.timeout_us // 4, context.timeout_us * 5 // 8)
+    context = replace(context, at_us=request.time_us)
+    hold = _hold(context, Scene(request.time_us, (request.node,), requests), request, duration_us)
+    later = context.after(hold)
+    name, target, lasts_us = rng.choice(
+        (
+            ("pause", HERE, max(duration_us, 3 * context.timing.fetch_timeout_us)),
+            ("delete-controller", group.leader, 0),
+            ("expire-session", rng.choice((HERE, group.follower)), 0),
+            (kind_with(context, (REQUEST,)), group.follower, duration_us),
+            (rng.choice(("shutdown", kind_with(context, (CRASH,)))), group.follower, duration_us // 4),
+        )
+    )
+    change = fault_of(later, name, _soon(later), target, lasts_us)
+    return _with_sequel(context, [hold, change], sometimes(_SEQUEL, 1, 4))
 
 
 def interruption(context: Context, messages: Sequence[Moment], roles: tuple[str, str]) -> list[Fault]:

@@ -24,6 +24,7 @@ from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.harness.runs.run import RunResult
 from fencepost.harness.runtime.forking import ForkError
 from fencepost.harness.search.branching.counts import BranchCounts
+from fencepost.harness.search.branching.handovers import HandoverKind
 from fencepost.harness.search.branching.planner import Plan, Planner
 from fencepost.harness.search.branching.rarity import state_ids
 from fencepost.harness.search.branching.trace import Trace
@@ -31,7 +32,6 @@ from fencepost.harness.search.branching.trunk import Suspicion, Trunk
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.recorder import digest
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import Fault
 
 #: Of each so many branches, one runs to the end.
 _ROUND = 48
@@ -88,6 +88,8 @@ class Explorer:
 
     def explore(self, branches: int) -> Explored:
         """Try up to this many branches."""
+        if self._spec.mode == "migration" and not self._planner.can_aim_at(HandoverKind.MIGRATION_TAKEOVER):
+            self._leave_out_faults()
         try:
             for left in range(branches, 0, -_ROUND):
                 if not self._is_over:
@@ -100,6 +102,15 @@ class Explorer:
     def _is_over(self) -> bool:
         return self._explored.failure is not None or self._explored.gap is not None
 
+    def _leave_out_faults(self) -> None:
+        """Branch the run without its faults instead. They often hold a migration up until after the heal."""
+        calm = replace(self._spec, faults=[])
+        trace = Trunk(calm).trace()
+        if isinstance(trace, Suspicion):
+            self._confirm(calm, trace)
+        else:
+            self._spec, self._planner = calm, Planner(calm, trace, self._rng)
+
     def _round(self, branches: int) -> None:
         later = branches // 3
         counts = self._explored.counts
@@ -111,7 +122,7 @@ class Explorer:
             # No branch has reached anything new, so the last third also starts from the seed's own run.
             self._try_all(Trunk(self._spec), self._planner.plans(later))
             return
-        trunk = Trunk(_with_faults(self._spec, rarest.plan.faults))
+        trunk = Trunk(rarest.plan.applied_to(self._spec))
         before = counts.tried
         self._try_all(trunk, Planner(trunk.spec, rarest.trace, self._rng).plans(later))
         counts.nested += counts.tried - before
@@ -130,7 +141,7 @@ class Explorer:
             tried = trunk.try_branch(plan)
             if isinstance(tried, Suspicion):
                 explored.counts.finished += 1
-                self._confirm(_with_faults(trunk.spec, plan.faults), tried)
+                self._confirm(plan.applied_to(trunk.spec), tried)
                 continue
             worths = _worths(tried)
             rare = {state: worths[state] for state in worths.keys() - self._common - self._own}
@@ -159,7 +170,3 @@ class Explorer:
 def _worths(trace: Trace) -> dict[int, int]:
     """Return the worth of each state of a trace, by its id. A fencing check that has refused counts as a state."""
     return dict.fromkeys(trace.states, 1) | dict.fromkeys(state_ids(trace.refusals), _REFUSAL_WORTH)
-
-
-def _with_faults(spec: RunSpec, further: Sequence[Fault]) -> RunSpec:
-    return replace(spec, faults=[*(spec.faults or ()), *(fault.to_data() for fault in further)])

@@ -8,6 +8,7 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
 
+from fencepost.harness.search.branching import tactics
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.nemesis.core.fault_timing import FaultTiming
@@ -48,11 +49,13 @@ class Protocol(NamedTuple):
     """How to branch at a kind of handover.
 
     group: returns the nodes, messages and timeouts of the protocol, at which the faults aim.
+    tactics: what those faults do.
     weight: how often it is chosen.
     quorum: where the protocol keeps its metadata, "controllers" or "zookeepers"; None if it exists with both.
     """
 
     group: groups.GroupOf
+    tactics: tactics.Tactics
     weight: int
     quorum: str | None = None
 
@@ -62,18 +65,18 @@ class Protocol(NamedTuple):
 
 
 PROTOCOLS = {
-    HandoverKind.QUORUM_LEADER: Protocol(groups.quorum, 6, "controllers"),
-    HandoverKind.CONTROLLER: Protocol(groups.controller, 6),
-    HandoverKind.PARTITION_LEADER: Protocol(groups.replicas, 6),
-    HandoverKind.BROKER_EPOCH: Protocol(groups.controller, 3),
-    HandoverKind.GROUP_COORDINATOR: Protocol(groups.consumers, 2),
-    HandoverKind.TRANSACTION_COORDINATOR: Protocol(groups.markers, 4),
-    HandoverKind.ZOOKEEPER_LEADER: Protocol(groups.quorum, 5, "zookeepers"),
-    HandoverKind.ZOOKEEPER_SESSION: Protocol(groups.controller, 2, "zookeepers"),
-    HandoverKind.VOTER_SET: Protocol(groups.quorum, 16, "controllers"),
-    HandoverKind.MIGRATION_STEP: Protocol(groups.migration, 14),
-    HandoverKind.MIGRATION_TAKEOVER: Protocol(groups.migration, 90),
-    HandoverKind.REBALANCE: Protocol(groups.members, 1),
+    HandoverKind.QUORUM_LEADER: Protocol(groups.quorum, tactics.IN_QUORUM, 6, "controllers"),
+    HandoverKind.CONTROLLER: Protocol(groups.controller, tactics.AT_CONTROLLER, 6),
+    HandoverKind.PARTITION_LEADER: Protocol(groups.replicas, tactics.AMONG_REPLICAS, 8),
+    HandoverKind.BROKER_EPOCH: Protocol(groups.controller, tactics.AT_CONTROLLER, 3),
+    HandoverKind.GROUP_COORDINATOR: Protocol(groups.consumers, tactics.AT_COORDINATOR, 2),
+    HandoverKind.TRANSACTION_COORDINATOR: Protocol(groups.markers, tactics.AT_COORDINATOR, 4),
+    HandoverKind.ZOOKEEPER_LEADER: Protocol(groups.quorum, tactics.IN_QUORUM, 5, "zookeepers"),
+    HandoverKind.ZOOKEEPER_SESSION: Protocol(groups.controller, tactics.AT_CONTROLLER, 2, "zookeepers"),
+    HandoverKind.VOTER_SET: Protocol(groups.quorum, tactics.IN_QUORUM, 16, "controllers"),
+    HandoverKind.MIGRATION_STEP: Protocol(groups.migration, tactics.IN_MIGRATION, 14),
+    HandoverKind.MIGRATION_TAKEOVER: Protocol(groups.migration, tactics.IN_MIGRATION, 90, "zookeepers"),
+    HandoverKind.REBALANCE: Protocol(groups.members, tactics.AT_COORDINATOR, 1),
 }
 #: The events that report a handover, by the name of their type: `F` in the class, and `f` in an event.
 _KINDS = {

@@ -9,12 +9,13 @@ The faults themselves come from generators such as `churn` and `outdating`. Thei
 nodes that it depends on (`upstream`). `context.timeout_us` is the protocol's timeout.
 """
 
+from bisect import bisect_left
 from collections.abc import Sequence
-from dataclasses import replace
-from enum import Enum, auto
-from typing import NamedTuple
+from dataclasses import dataclass, field, replace
 
+from fencepost.harness.search.branching import focus
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind
+from fencepost.harness.search.branching.tactics import Tactic
 from fencepost.harness.search.branching.trace import Trace
 from fencepost.harness.simulation.generation import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -23,9 +24,18 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import SENT
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.generators.bursts import backlog, churn
-from fencepost.nemesis.generators.continuations import Moment, Scene, continuation, interruption, outdating, provocation
-from fencepost.nemesis.generators.generator import Context
+from fencepost.nemesis.generators.bursts import absence, attrition, backlog, churn, succession
+from fencepost.nemesis.generators.continuations import (
+    Moment,
+    Scene,
+    continuation,
+    interruption,
+    outdating,
+    overtaking,
+    provocation,
+)
+from fencepost.nemesis.generators.generator import Context, Generator, length_us, mix
+from fencepost.nemesis.generators.registry import AT_COORDINATORS
 from fencepost.nemesis.generators.selection import further_kinds, only_kinds
 from fencepost.nemesis.generators.swarm import by_effect
 from fencepost.nemesis.schedule.reading import renamed
@@ -36,6 +46,8 @@ _LEAST_US = 30_000
 _LEAST_SETTLE_US = 400_000
 #: How often faults are generated for a branch, until some are of the kinds that `--faults` allows.
 _ATTEMPTS = 16
+#: A claim of a role takes about this many requests in a row: some reads, and the write.
+_NEAREST_STEPS = 3
 #: The handovers that a branch can cause if the run has none of that kind.
 _PROVOKED = (
     HandoverKind.QUORUM_LEADER,
@@ -44,44 +56,44 @@ _PROVOKED = (
     HandoverKind.PARTITION_LEADER,
     HandoverKind.TRANSACTION_COORDINATOR,
 )
+#: The tactics that need to know nothing about the run.
+_UNAIMED: dict[Tactic, Generator] = {
+    Tactic.CHURN: churn,
+    Tactic.BACKLOG: backlog,
+    Tactic.SUCCESSION: succession,
+    Tactic.ATTRITION: attrition,
+    Tactic.ABSENCE: absence,
+    Tactic.STEP: mix(*((entry.generate, entry.weight) for entry in AT_COORDINATORS)),
+}
 #: Sent messages, by their type and the roles of their sender and receiver.
 _Messages = dict[tuple[str, tuple[str, str]], list[Moment]]
 
 
-class _Tactic(Enum):
-    """What the further faults of a branch do."""
-
-    #: Hit a node in the middle of a handover. If the run has none of that kind, cause one.
-    HIT = auto()
-    #: Cause a handover while a message is in flight.
-    OUTDATE = auto()
-    #: Break an exchange of messages.
-    INTERRUPT = auto()
-    #: Cause many quick handovers.
-    CHURN = auto()
-    #: Let changes pile up while a node is kept from the others.
-    BACKLOG = auto()
-
-
-_TACTICS = ((_Tactic.HIT, 5), (_Tactic.OUTDATE, 5), (_Tactic.INTERRUPT, 3), (_Tactic.CHURN, 4), (_Tactic.BACKLOG, 3))
-
-
-class Plan(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Plan:
     """A branch that is to be tried.
 
     kind: the handover that its faults meet or cause.
     faults: those that it adds to the run.
     settle_us: how long it goes on after them.
+    operations: what its clients do meanwhile instead of their routine.
     """
 
     kind: HandoverKind
     faults: Sequence[Fault]
     settle_us: int
+    operations: focus.Replacements = field(default_factory=dict)
 
     @property
     def begin_us(self) -> int:
         """The time from which it can differ from the run."""
         return min(fault.begin_us for fault in self.faults)
+
+    def applied_to(self, spec: RunSpec) -> RunSpec:
+        """Return the branch's spec, given that of the run."""
+        faults = [*(spec.faults or ()), *(fault.to_data() for fault in self.faults)]
+        workload = [self.operations.get(place, one) for place, one in enumerate(spec.workload or ())]
+        return replace(spec, faults=faults, workload=workload)
 
 
 class Planner:
@@ -112,6 +124,10 @@ class Planner:
             self._handovers.setdefault(HandoverKind.PARTITION_LEADER, [])
         self._messages = _by_type_and_roles(spec, trace.between(self._from_us, self._to_us))
 
+    def can_aim_at(self, kind: HandoverKind) -> bool:
+        """Return whether the run has such a handover while branches may begin."""
+        return bool(self._handovers.get(kind))
+
     def plans(self, number: int) -> list[Plan]:
         """Return up to this many branches, in the order of their beginnings."""
         plans = [self._plan() for _ in range(number)]
@@ -125,26 +141,42 @@ class Planner:
             kind = rng.weighted([(kind, PROTOCOLS[kind].weight) for kind in self._handovers])
             handover = rng.choice(self._handovers[kind]) if self._handovers[kind] else None
             context = self._context(kind, None if handover is None else handover.key)
-            faults = self._faults(context, handover)
+            faults = self._faults(rng.weighted(list(PROTOCOLS[kind].tactics.items())), context, handover)
             # Keep the kinds that --faults allows.
             if faults := only_kinds(faults, further_kinds(context.timing, self._spec.draw_from)):
                 # No other fault of the run has these names and random streams.
                 own = [replace(one, draws=place) for place, one in enumerate(renamed(faults, f"b{first}"), first)]
-                return Plan(kind, own, max(context.timeout_us // 2, _LEAST_SETTLE_US))
+                return Plan(kind, own, max(context.timeout_us // 2, _LEAST_SETTLE_US), self._focus(context, own))
         return None
 
-    def _faults(self, context: Context, handover: Handover | None) -> list[Fault]:
-        match self._rng.weighted(_TACTICS):
-            case _Tactic.OUTDATE:
+    def _focus(self, context: Context, faults: Sequence[Fault]) -> focus.Replacements:
+        """Return operations that give the attacked group work. Some branches have none, because a write can repair."""
+        rng, group = self._rng, context.group
+        if rng.chance(1, 3):
+            return {}
+        begin_us = min(fault.begin_us for fault in faults)
+        end_us = begin_us + length_us(replace(context, at_us=begin_us), faults) + rng.below(context.timeout_us)
+        during_us = range(begin_us, min(end_us, self._to_us))
+        # A controller looks after partitions too.
+        if "create-topic" in group.requests and (group.is_quorum or rng.chance(2, 3)):
+            return focus.on_metadata(self._spec, rng, during_us)
+        return focus.on_partition(self._spec, rng, during_us, group.partition)
+
+    def _faults(self, tactic: Tactic, context: Context, handover: Handover | None) -> list[Fault]:
+        match tactic:
+            case Tactic.HIT:
+                return provocation(self._near(context, None)) if handover is None else self._inside(context, handover)
+            case Tactic.OUTDATE:
                 return self._outdating(context, self._messages_for(handover))
-            case _Tactic.INTERRUPT:
+            case Tactic.INTERRUPT:
                 return self._interrupting(context, self._messages_for(handover))
-            case _Tactic.CHURN:
-                return churn(self._near(context, handover))
-            case _Tactic.BACKLOG:
-                return backlog(self._near(context, handover))
-        # The tactic HIT.
-        return provocation(self._near(context, None)) if handover is None else self._inside(context, handover)
+            case Tactic.OVERTAKE:
+                return [] if handover is None else self._overtaking(context, handover)
+            case Tactic.BACKLOG if handover is not None and handover.kind == HandoverKind.MIGRATION_TAKEOVER:
+                # Until the copy is committed, the active controller is still a broker.
+                driver = {"role": "node", "id": handover.nodes[0]}
+                context = replace(context, group=replace(context.group, leader=driver))
+        return _UNAIMED[tactic](self._near(context, handover))
 
     def _near(self, context: Context, handover: Handover | None) -> Context:
         """Return the context for faults that begin at the handover or a little earlier, or else at any time."""
@@ -188,6 +220,22 @@ class Planner:
                 weight = 5 if message in self._trace.with_epoch else 1
                 weighted.append((moments, weight if "Response" in message else weight * 3))
         return outdating(context, self._rng.weighted(weighted)) if weighted else []
+
+    def _overtaking(self, context: Context, handover: Handover) -> list[Fault]:
+        """Return faults at one of the successor's requests to ZooKeeper. Those next to the handover are preferred."""
+        zookeepers, radius_us = self._spec.shape.zookeeper_ids(), context.timeout_us // 8
+        # Requests that are sent together are one step.
+        steps = {
+            moment.time_us: moment
+            for moment in self._trace.between(
+                max(self._from_us, handover.time_us - radius_us), handover.time_us + radius_us
+            )
+            if moment.node in handover.nodes[:1] and moment.peer in zookeepers
+        }
+        requests = list(steps.values())
+        place = bisect_left(list(steps), handover.time_us)
+        reach = self._rng.choice((_NEAREST_STEPS, len(requests)))
+        return overtaking(context, requests[max(0, place - reach) : place + reach]) if requests else []
 
     def _interrupting(self, context: Context, messages: _Messages) -> list[Fault]:
         """Return faults that break an exchange, preferably one between the group and the nodes that it depends on."""

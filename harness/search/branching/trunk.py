@@ -1,7 +1,7 @@
 """Runs branches: copies of a simulated run that get further faults, and stop soon after them.
 
 The trunk is the original run. For each branch's `Plan`, in the order of their start times, it advances to just before
-the plan's first fault and forks. The child process adds the faults, goes on for a short time, and asks the checkers. It
+the plan's first fault and forks. The child applies the plan, goes on for a short time, and asks the checkers. It
 returns a `Trace` of what happened, or a `Suspicion`, which the caller confirms with a full run.
 
 Only one child is alive at a time. Without `fork`, the run is repeated for each branch. `drive` advances a run, and
@@ -56,6 +56,11 @@ class Trunk:
         tried: Trace | Suspicion = forking.run_in_fork(self._advanced_to(plan)._continue_in_fork, plan)
         return tried
 
+    def trace(self) -> Trace | Suspicion:
+        """Run to the heal without checks, and return what has happened. Only a crash raises a suspicion."""
+        tracer = Tracer(self._execution)
+        return tracer.finish() if drive(self._execution, self._execution.phases.heal_us) is None else self._suspicion()
+
     def finish(self) -> Suspicion | None:
         """Run to the end with all checks. Return None if the run is valid."""
         execution = self._execution
@@ -75,7 +80,9 @@ class Trunk:
         return self._continue(plan)
 
     def _continue(self, plan: Plan) -> Trace | Suspicion:
-        self._execution.injector.add(plan.faults)
+        self._execution.add_faults(plan.faults)
+        if plan.operations:
+            self._execution.load_clients(plan.applied_to(self.spec).workload or ())
         tracer = Tracer(self._execution)
         return tracer.finish() if self._passes_until_settled(plan) else self._suspicion()
 

@@ -135,6 +135,11 @@ def kind_with(context: Context, effects: Sequence[str]) -> str:
     return name
 
 
+def opt_in_kinds(context: Context) -> list[str]:
+    """Return the enabled kinds that most runs do not have, such as changes of the voters."""
+    return [name for name, _ in context.kinds.get(OTHER, ()) if KINDS[name].only_if_named]
+
+
 def crashes(context: Context, name: str) -> bool:
     """Return whether this enabled kind makes a node lose its memory."""
     return any(name == each for each, _ in context.kinds.get(CRASH, ()))

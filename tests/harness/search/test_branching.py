@@ -5,6 +5,7 @@ import os
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.runs.run import begin_search_run, end_search_run, run
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
-from fencepost.harness.search.branching import planner
+from fencepost.harness.search.branching import focus, planner
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, handovers
 from fencepost.harness.search.branching.planner import Plan
 from fencepost.harness.search.branching.rarity import COMMON_SEEDS, LAG, MOST_LAG, Rarity, last_known_seed
@@ -113,9 +114,16 @@ def test_a_quiet_sender_has_its_exchanges_broken_although_busy_ones_send_the_sam
     moments = [(2_000_000 + place, "sent:ClientReply", 201, 101 if place == 500 else 1) for place in range(1001)]
     step = Handover(HandoverKind.MIGRATION_STEP, 4_000_000, (101,))
     trace = Trace(0, 6_000_000, frozenset(), [step], moments, frozenset(), Counter())
-    openings = [plan.faults[0] for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(60)]
+    openings = [plan.faults[0] for plan in planner.Planner(spec, trace, Stream(0, "plans")).plans(240)]
     broken = [one for one in openings if one.at_point and one.at_point.peers == (101,) and one.others == "zookeepers"]
     assert {(one.kind, one.target["role"]) for one in broken} == {("reset", "peer"), ("cut-roles", "peer")}
+
+
+def test_a_migration_that_its_faults_hold_up_is_branched_at_the_takeover_all_the_same(tmp_path):
+    faults = [{"kind": "delay-migration", "at": "1s", "duration": "9s"}]
+    spec = replace(SMALL, mode="migration", draw_from="all", duration_us=10_000_000, faults=faults)
+    outcome = outcome_of(tmp_path, 2, spec)
+    assert (outcome.verdict, "migration-takeover" in outcome.branches.handovers) == ("valid", True)
 
 
 def plan_only(monkeypatch, kind: str) -> None:
@@ -162,6 +170,36 @@ def test_a_copy_has_the_history_of_its_spec(monkeypatch):
     suspicion = Trunk(spec).try_branch(Plan(HandoverKind.CONTROLLER, [fault], 400_000))
     assert whole.events[suspicion.events].time_us > 2_300_000
     assert suspicion.digest == digest(whole.events[: suspicion.events])
+
+
+def test_a_fault_at_the_instant_of_an_event_comes_first_in_a_copy_too(monkeypatch):
+    own = run(SMALL)
+    at_us = next(event.time_us for event in own.events if event.f == "raft-fetch" and event.time_us > 1_000_000)
+    plan = Plan(HandoverKind.CONTROLLER, [Fault("pause", 100_000, at_us, target="broker")], 400_000)
+    monkeypatch.setattr(CheckerSet, "has_crashed", True)
+    suspicion = Trunk(own.spec).try_branch(plan)
+    assert suspicion.digest == digest(run(plan.applied_to(own.spec)).events[: suspicion.events])
+
+
+@pytest.mark.parametrize("turn", [focus.on_metadata, partial(focus.on_partition, partition="orders-1")])
+def test_a_copy_with_other_operations_has_the_history_of_its_spec(turn, monkeypatch):
+    spec = begin_search_run(replace(SMALL, shape=Shape(), draw_from="reset")).spec
+    operations = turn(spec, Stream(0, "focus"), range(1_500_000, 2_500_000))
+    plan = Plan(HandoverKind.CONTROLLER, [Fault("pause", 900_000, 1_500_000, target="broker")], 400_000, operations)
+    branch = plan.applied_to(spec)
+    check_spec(branch, "the branch")
+    monkeypatch.setattr(CheckerSet, "has_crashed", True)
+    suspicion = Trunk(spec).try_branch(plan)
+    assert suspicion.digest == digest(run(branch).events[: suspicion.events])
+    assert suspicion != Trunk(spec).try_branch(replace(plan, operations={}))
+
+
+def test_a_branch_keeps_the_users_acks_and_operations():
+    spec = begin_search_run(replace(SMALL, shape=Shape(), producer_properties={"acks": "1"})).spec
+    writes = focus.on_partition(spec, Stream(0, "focus"), range(3_000_000), "orders-1").values()
+    assert {(one["topic"], one["partition"], one["acks"]) for one in writes} == {("orders", 1, 1)}
+    own = replace(spec, workload=[{**one, "asked": True} for one in spec.workload])
+    assert focus.on_metadata(own, Stream(0, "focus"), range(3_000_000)) == {}
 
 
 def test_the_rarest_branch_gets_the_final_checks(tmp_path, monkeypatch):

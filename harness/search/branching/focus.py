@@ -1,0 +1,67 @@
+"""Turns the clients of a branch to what its faults attack.
+
+A run spreads its load thinly: a partition gets about one write a second, and the metadata fewer. Most handovers would
+find no unfinished work. So while a branch's faults last, most clients write there instead of their routine operations.
+
+Each new operation has the time and the client of the one that it replaces. The timers that the clients have already set
+stay right, so a copy of the run has the same history as its spec has from the start.
+"""
+
+from collections.abc import Callable
+from itertools import cycle
+from typing import Any
+
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.workload import TOPICS, Operations, allow_all
+from fencepost.histories.partition_names import index_of, topic_of
+from fencepost.model.kernel.randomness import Stream
+
+#: New operations, by the position in the workload of those that they replace.
+Replacements = dict[int, dict[str, Any]]
+#: The operations on which no other depends.
+_ROUTINE = ("produce", "poll", "commit-offsets", "fetch-offsets", "describe-config", "describe-topics")
+#: Far longer than any run.
+_RETENTION_MS = 172_800_000
+
+
+def on_partition(spec: RunSpec, rng: Stream, during_us: range, partition: str) -> Replacements:
+    """Return writes to a partition. Each client writes like one of the run's own producers of that topic.
+
+    Every `acks` is equally likely, because a client that waits for a stuck partition writes nothing more.
+    """
+    topic = topic_of(partition)
+    ways = {
+        one["acks"]: {name: one[name] for name in ("f", "topic", "acks", "idempotent", "retries") if name in one}
+        for one in spec.workload or ()
+        if one["f"] == "produce" and one["topic"] == topic and _is_routine(one)
+    }
+    writes = [way | {"partition": index_of(partition), "count": 1} for way in ways.values()]
+    return _replacements(spec, rng, during_us, lambda _: [rng.choice(writes)]) if writes else {}
+
+
+def on_metadata(spec: RunSpec, rng: Stream, during_us: range) -> Replacements:
+    """Return changes that affect no other operation. Each client makes one and takes it back, again and again."""
+
+    def changes(client: int) -> Operations:
+        if client < len(TOPICS):
+            setting = {"f": "alter-config", "key": TOPICS[client], "name": "retention.ms"}
+            return [{**setting, "value": str(_RETENTION_MS + step)} for step in range(3)]
+        acl = allow_all(0, f"topic:unused-{client}") | {"retry": False}
+        return [acl, acl | {"f": "delete-acl"}]
+
+    return _replacements(spec, rng, during_us, changes)
+
+
+def _replacements(spec: RunSpec, rng: Stream, during_us: range, work: Callable[[int], Operations]) -> Replacements:
+    """`work` returns what a client repeats. A third of the clients go on reading and committing."""
+    turned = {client: cycle(work(client)) for client in range(spec.shape.clients) if rng.chance(2, 3)}
+    return {
+        place: next(turned[one["client"]]) | {"at_us": one["at_us"], "client": one["client"]}
+        for place, one in enumerate(spec.workload or ())
+        if one["at_us"] in during_us and one["client"] in turned and _is_routine(one)
+    }
+
+
+def _is_routine(operation: dict[str, Any]) -> bool:
+    """The user's operations and those of the recovery period are kept."""
+    return operation["f"] in _ROUTINE and "asked" not in operation and "quiet" not in operation

@@ -1,0 +1,39 @@
+"""What the further faults of a branch can do, and how often each is tried in each kind of protocol."""
+
+from enum import Enum, auto
+
+
+class Tactic(Enum):
+    """What the further faults of a branch do."""
+
+    #: Hit a node in the middle of a handover. If the run has none of that kind, cause one.
+    HIT = auto()
+    #: Cause a handover while a message is in flight.
+    OUTDATE = auto()
+    #: Break an exchange of messages.
+    INTERRUPT = auto()
+    #: Cause many quick handovers.
+    CHURN = auto()
+    #: Let changes pile up while a node is kept from the others.
+    BACKLOG = auto()
+    #: Change the cluster between two steps of a successor's takeover.
+    OVERTAKE = auto()
+    #: Let the logs of several leaders in a row diverge.
+    SUCCESSION = auto()
+    #: Leave the leader with the last copy, and then take it away.
+    ATTRITION = auto()
+    #: Keep a follower away until it needs a snapshot.
+    ABSENCE = auto()
+    #: Hit a coordinator or its client between the steps of an operation.
+    STEP = auto()
+
+
+#: The weights of tactics.
+Tactics = dict[Tactic, int]
+
+_EVERYWHERE = {Tactic.HIT: 5, Tactic.OUTDATE: 5, Tactic.INTERRUPT: 2, Tactic.CHURN: 4, Tactic.BACKLOG: 3}
+IN_QUORUM = _EVERYWHERE | {Tactic.SUCCESSION: 4, Tactic.ABSENCE: 1}
+AT_CONTROLLER = _EVERYWHERE | {Tactic.OVERTAKE: 3, Tactic.ABSENCE: 1}
+AMONG_REPLICAS = _EVERYWHERE | {Tactic.SUCCESSION: 3, Tactic.ATTRITION: 5}
+AT_COORDINATOR = _EVERYWHERE | {Tactic.OUTDATE: 8, Tactic.STEP: 8}
+IN_MIGRATION = _EVERYWHERE | {Tactic.OVERTAKE: 10, Tactic.BACKLOG: 6}
