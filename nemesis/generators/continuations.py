@@ -229,7 +229,7 @@ def outdating(context: Context, messages: Sequence[Moment]) -> list[Fault]:
         point = rng.choice((*group.takeover[:2], group.rejoined))
         delay_us = log_uniform(rng, 4 * MILLISECOND_US, context.timeout_us)
         hold = replace(hold, until=Trigger(point, delay_us=delay_us, after=later.next_name))
-    target = rng.weighted(((HERE, 5), (PEER, 3), (group.leader, 2), (group.follower, 1)))
+    target = rng.weighted(((HERE, 5), (PEER, 3), (group.leader, 2), (group.follower, 3)))
     return _with_sequel(context, [hold, *_replace_node(later, _soon(later), target)], sometimes(_SEQUEL, 1, 4))
 
 
@@ -242,16 +242,21 @@ def overtaking(context: Context, requests: Sequence[Moment]) -> list[Fault]:
     context = replace(context, at_us=request.time_us)
     hold = _hold(context, Scene(request.time_us, (request.node,), requests), request, duration_us)
     later = context.after(hold)
-    name, target, lasts_us = rng.choice(
+    restart = rng.choice(("shutdown", kind_with(context, (CRASH,))))
+    name, target, lasts_us = rng.weighted(
         (
-            ("pause", HERE, max(duration_us, 3 * context.timing.fetch_timeout_us)),
-            ("delete-controller", group.leader, 0),
-            ("expire-session", rng.choice((HERE, group.follower)), 0),
-            (kind_with(context, (REQUEST,)), group.follower, duration_us),
-            (rng.choice(("shutdown", kind_with(context, (CRASH,)))), group.follower, duration_us // 4),
+            # Only the quorum replaces a paused node before its session has ended.
+            (("pause", HERE, max(duration_us, 4 * context.timing.fetch_timeout_us)), 4 * context.timing.is_migration),
+            (("delete-controller", group.leader, 0), 3),
+            (("expire-session", rng.choice((HERE, group.follower)), 0), 2),
+            ((kind_with(context, (REQUEST,)), group.follower, duration_us), 1),
+            ((restart, group.follower, duration_us // 4), 2),
         )
     )
-    change = fault_of(later, name, _soon(later), target, lasts_us)
+    change = fault_of(later, name, at(later, FAULT_BEGAN, delay_us=rng.below(duration_us // 8)), target, lasts_us)
+    if not lasts_us and rng.chance(1, 2):
+        # The request arrives before the other nodes have reacted to the change.
+        hold = replace(hold, until=Trigger(FAULT_BEGAN, delay_us=rng.below(4 * MILLISECOND_US), after=change.name))
     return _with_sequel(context, [hold, change], sometimes(_SEQUEL, 1, 4))
 
 

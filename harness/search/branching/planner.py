@@ -213,11 +213,11 @@ class Planner:
         return continuation(replace(context, at_us=from_us), scene)
 
     def _outdating(self, context: Context, messages: _Messages) -> list[Fault]:
-        """Return faults that outdate a message. Requests with an epoch are preferred, however seldom they are sent."""
-        weighted = []
-        for (message, _), moments in messages.items():
-            if message in context.group.messages:
-                weight = 5 if message in self._trace.with_epoch else 1
+        """Return faults that outdate a message. Requests with more epochs are preferred: they meet more checks."""
+        group, weighted = context.group, []
+        for (message, roles), moments in messages.items():
+            if message in group.messages or roles == (group.peers, group.upstream):
+                weight = (1 + self._trace.epochs[message]) ** 2
                 weighted.append((moments, weight if "Response" in message else weight * 3))
         return outdating(context, self._rng.weighted(weighted)) if weighted else []
 
@@ -234,8 +234,9 @@ class Planner:
         }
         requests = list(steps.values())
         place = bisect_left(list(steps), handover.time_us)
-        reach = self._rng.choice((_NEAREST_STEPS, len(requests)))
-        return overtaking(context, requests[max(0, place - reach) : place + reach]) if requests else []
+        if self._rng.chance(2, 3):
+            requests = requests[max(0, place - _NEAREST_STEPS) : place + 1]
+        return overtaking(context, requests) if requests else []
 
     def _interrupting(self, context: Context, messages: _Messages) -> list[Fault]:
         """Return faults that break an exchange, preferably one between the group and the nodes that it depends on."""

@@ -31,9 +31,9 @@ class Tactic(Enum):
 #: The weights of tactics.
 Tactics = dict[Tactic, int]
 
-_EVERYWHERE = {Tactic.HIT: 5, Tactic.OUTDATE: 5, Tactic.INTERRUPT: 2, Tactic.CHURN: 4, Tactic.BACKLOG: 3}
+_EVERYWHERE = {Tactic.HIT: 5, Tactic.OUTDATE: 7, Tactic.INTERRUPT: 2, Tactic.CHURN: 4, Tactic.BACKLOG: 3}
 IN_QUORUM = _EVERYWHERE | {Tactic.SUCCESSION: 4, Tactic.ABSENCE: 1}
-AT_CONTROLLER = _EVERYWHERE | {Tactic.OVERTAKE: 3, Tactic.ABSENCE: 1}
+AT_CONTROLLER = _EVERYWHERE | {Tactic.OVERTAKE: 6, Tactic.ABSENCE: 1}
 AMONG_REPLICAS = _EVERYWHERE | {Tactic.SUCCESSION: 3, Tactic.ATTRITION: 5}
 AT_COORDINATOR = _EVERYWHERE | {Tactic.OUTDATE: 8, Tactic.STEP: 8}
 IN_MIGRATION = _EVERYWHERE | {Tactic.OVERTAKE: 10, Tactic.BACKLOG: 6}

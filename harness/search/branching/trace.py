@@ -17,6 +17,8 @@ from fencepost.histories.event import OBSERVE
 from fencepost.nemesis.core.events import MESSAGES, OBSERVED, SENT
 from fencepost.nemesis.generators.continuations import Moment
 
+#: The names of the fields that fence a message end in these.
+_EPOCHS = ("epoch", "generation")
 #: A `Moment` as (time, trigger, node, receiver or None). Plain tuples are several times faster to build and to pickle.
 _PlainMoment = tuple[int, str, int, int | None]
 
@@ -26,7 +28,7 @@ class Trace:
     """A part of a run.
 
     from_us, to_us: its first and last instant.
-    with_epoch: the types of its messages that carry an epoch.
+    epochs: how many epochs each type of its messages carries.
     handovers, moments: those before the end of the fault phase (the heal). No fault can begin later.
     states: the ids of the protocol states that it reached.
     refusals: how often each fencing check refused something.
@@ -34,7 +36,7 @@ class Trace:
 
     from_us: int
     to_us: int
-    with_epoch: frozenset[str]
+    epochs: Counter[str]
     handovers: list[Handover]
     moments: list[_PlainMoment]
     states: frozenset[int]
@@ -98,13 +100,9 @@ class Tracer:
         return Trace(
             from_us=self._from_us,
             to_us=cluster.now_us,
-            with_epoch=frozenset(message.__name__ for message in messages if _has_epoch(message)),
+            epochs=Counter(message.__name__ for message in messages for name in dir(message) if name.endswith(_EPOCHS)),
             handovers=handovers(observed),
             moments=moments,
             states=state_ids(states(events)),
             refusals=execution.refusals - self._refused,
         )
-
-
-def _has_epoch(message: type) -> bool:
-    return any(name.endswith(("epoch", "generation")) for name in dir(message))
