@@ -68,6 +68,10 @@ class RequestSender:
             self._listening.add(address)
         return None
 
+    def forget_listeners(self) -> None:
+        """Let `closed_address` try each address again, because its process may have ended."""
+        self._listening.clear()
+
     @property
     def is_idle(self) -> bool:
         """Whether all requests have ended."""

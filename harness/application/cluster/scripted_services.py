@@ -194,10 +194,10 @@ class ScriptedServices(RunningServices):
             return False
         if self._progress.status().awaits_fault:
             self._server.end_faults()
-        if (sender := self._sender) is not None and not self._until(
-            lambda _: sender.closed_address() is None, _PATIENCE_US
-        ):
-            return False
+        if (sender := self._sender) is not None:
+            sender.forget_listeners()
+            if not self._until(lambda _: sender.closed_address() is None, _PATIENCE_US):
+                return False
         return self._until(lambda status: status.is_back, _RECOVERY_US)
 
     def _until(self, is_done: Callable[[Status], bool], patience_us: int | None = None) -> bool:

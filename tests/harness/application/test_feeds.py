@@ -220,3 +220,21 @@ def test_a_service_owes_an_output_for_each_success(
     assert data["verdict"] == verdict, data["gaps"]
     assert [one["keys"] for one in data["violations"]] == ([["100000002"]] if verdict == "invalid" else [])
     assert ("sig=***" in out, "sesame" in out + err) == (True, False)
+
+
+def test_a_sweep_keeps_its_last_requests_until_a_restarted_service_listens(
+    monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(load, "_MAX_STALL_US", 10**12)
+    slow_restart = """
+import os, time
+if os.path.exists(mark := os.environ["FENCEPOST_RUN_DIR"] + "/started"):
+    time.sleep(15)
+open(mark, "w").close()
+"""
+    Path("api.py").write_text(slow_restart + API)
+    top = 'brokers = 1\ncontrollers = 1\ntopic = "out"\nduration = "6s"\n'
+    command = f'command = "{shlex.quote(sys.executable)} api.py {{port}} 503"\n'
+    Path("fencepost.toml").write_text(top + command + TO_SERVICE + URL)
+    _, out, _ = in_process(monkeypatch, capfd)("exec", "--json", "--skip-waits", "--case", "Produce/kill-after")
+    assert [(one["state"], one["reason"]) for one in json.loads(out)["cases"]] == [("passed", None)]
