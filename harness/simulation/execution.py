@@ -117,7 +117,7 @@ class Execution:
         is_generated = spec.faults is None and not is_one_of_many
         self.header = self._header(config, named if is_generated else [])
         self.finished = False
-        self.load_clients(self.spec.workload or ())
+        self._load_clients()
         faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(self.spec.faults or ())]
         self.injector = Injector(self.cluster, faults, self._fault_stream)
         self.cluster.start()
@@ -242,6 +242,10 @@ class Execution:
     def _fault_stream(self, index: int) -> Stream:
         """Return the random stream of one fault. Each has its own, so removing a fault does not change the others."""
         return self.cluster.simulation.streams(f"fault {index}")
+
+    def _load_clients(self) -> None:
+        """Prepare the clients before the start. A run with real applications overrides this."""
+        self.load_clients(self.spec.workload or ())
 
     def load_clients(self, workload: Iterable[dict[str, Any]]) -> None:
         """Give the clients their operations. Until the heal, others at the same times may replace future ones."""
