@@ -74,6 +74,5 @@ class Failover(BaseChecker):
                     f"{seconds(death.time_us)}, before the election",
                     event,
                     (death.index, claim.index),
-                    key=key_of(name),
                     details=Details(nodes=(broker,)),
                 )

@@ -217,7 +217,7 @@ class Planner:
         group, weighted = context.group, []
         for (message, roles), moments in messages.items():
             if message in group.messages or roles == (group.peers, group.upstream):
-                weight = (1 + self._trace.epochs[message]) ** 2
+                weight = (1 + self._trace.epoch_fields[message]) ** 2
                 weighted.append((moments, weight if "Response" in message else weight * 3))
         return outdating(context, self._rng.weighted(weighted)) if weighted else []
 

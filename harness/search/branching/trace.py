@@ -28,7 +28,7 @@ class Trace:
     """A part of a run.
 
     from_us, to_us: its first and last instant.
-    epochs: how many epochs each type of its messages carries.
+    epoch_fields: how many epochs each type of its messages carries.
     handovers, moments: those before the end of the fault phase (the heal). No fault can begin later.
     states: the ids of the protocol states that it reached.
     refusals: how often each fencing check refused something.
@@ -36,7 +36,7 @@ class Trace:
 
     from_us: int
     to_us: int
-    epochs: Counter[str]
+    epoch_fields: Counter[str]
     handovers: list[Handover]
     moments: list[_PlainMoment]
     states: frozenset[int]
@@ -100,7 +100,9 @@ class Tracer:
         return Trace(
             from_us=self._from_us,
             to_us=cluster.now_us,
-            epochs=Counter(message.__name__ for message in messages for name in dir(message) if name.endswith(_EPOCHS)),
+            epoch_fields=Counter(
+                message.__name__ for message in messages for name in dir(message) if name.endswith(_EPOCHS)
+            ),
             handovers=handovers(observed),
             moments=moments,
             states=state_ids(states(events)),
