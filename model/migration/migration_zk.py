@@ -50,8 +50,8 @@ class MigrationZk(ControllerZk):
         if stored.stat is None or self.is_claimed_since(controller.value, own):
             raise ControllerMovedError
         if controller.value == own:  # our own earlier attempt, whose response was lost
-            if controller.stat is None or controller.stat.mzxid != stored.stat.mzxid:
-                raise ControllerMovedError  # it was committed between the two reads
+            if not self.is_one_claim(controller.stat, stored.stat):
+                raise ControllerMovedError
             self._become_active(int(stored.value), stored.stat, then, context)
             return
         new_epoch = self.next_controller_epoch(int(stored.value), epoch)
@@ -64,6 +64,10 @@ class MigrationZk(ControllerZk):
     def is_claimed_since(self, found: znodes.ControllerZnode | None, own: znodes.ControllerZnode) -> bool:
         """Whether another KRaft controller of this or a later epoch holds /controller."""
         return found is not None and found != own and found.kraft_controller_epoch >= own.kraft_controller_epoch
+
+    def is_one_claim(self, controller: zk.Stat | None, epoch: zk.Stat) -> bool:
+        """Whether one transaction wrote both znodes. A claim between their reads leaves an old epoch."""
+        return controller is not None and controller.mzxid == epoch.mzxid
 
     def next_controller_epoch(self, stored: int, epoch: int) -> int:
         """Return a new controller epoch that is at least the quorum's epoch."""

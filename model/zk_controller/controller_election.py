@@ -110,14 +110,19 @@ class ControllerElection:
         value = {"next_offset": offset_of(stat.mzxid + 1), "epoch_start_offset": offset_of(stat.mzxid)}
         parts.node.observe("controller-claimed", value=value, controller_epoch=epoch)
         parts.node.at_point("controller.claimed")
-        parts.events.if_expired(self._move_controller)
+        if self.must_give_up_failed_failover():
+            parts.events.if_expired(self._move_controller)
         self._failover()
 
-    def _move_controller(self) -> None:
-        """Plan: give up the role after a failed failover, whose context is incomplete (triggerControllerMove).
+    def must_give_up_failed_failover(self) -> bool:
+        """A controller whose failover has ended early must not serve with its incomplete context."""
+        return True
 
-        A request can report an expired session well before the client learns of it. Kafka tries once, and may
-        serve with that context until then. The model keeps trying.
+    def _move_controller(self) -> None:
+        """Plan: give up the role after a failed failover (triggerControllerMove).
+
+        A request can report an expired session well before the client learns of it. The model keeps trying until
+        then, which Kafka is not known to do.
         """
         if self._parts.client.is_session_over:
             return

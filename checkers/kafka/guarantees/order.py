@@ -66,8 +66,8 @@ def _sent_after(first: Send, channels: Sequence[Hashable], records: Iterable[_Pl
 
 
 def _wrongly_ahead(placed: _Placed, overtaking: Iterable[_Placed], reader: Reader) -> _Placed | None:
-    """Return the first that had to stay behind a record. That is any, unless the application has made it anew."""
-    is_new = _is_made_anew(placed.first, placed.stored)
+    """Return the first that had to stay behind a record. That is any, unless the application has made it again."""
+    is_new = _is_made_again(placed.first, placed.stored)
     for one in overtaking:
         offset, send, place = one.stored
         records = (Stored(offset + step, send, place + step) for step in range(one.size))
@@ -76,7 +76,7 @@ def _wrongly_ahead(placed: _Placed, overtaking: Iterable[_Placed], reader: Reade
     return None
 
 
-def _is_made_anew(first: Send, stored: Stored) -> bool:
+def _is_made_again(first: Send, stored: Stored) -> bool:
     """Whether a record has another timestamp than in its first send. A library's retry usually keeps that."""
     return first is not stored.send and stored.send.stamps[stored.place] not in first.stamps
 
@@ -143,7 +143,7 @@ def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]],
 def _blame(first: Send, stored: Stored) -> Blame:
     if first is stored.send:
         return Party.CLUSTER.blamed()
-    if _is_made_anew(first, stored):
+    if _is_made_again(first, stored):
         return Party.APPLICATION.blamed(
             "a failed record was sent again with a new timestamp, as by the application's own retry, after a later "
             "one had succeeded",
