@@ -10,8 +10,6 @@ without `claims` is from an earlier release, and demands no final read.
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import INTACT_RECORDS
-from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transaction
-from fencepost.checkers.kafka.recovery.services import FETCHED
 from fencepost.checkers.policy.causes import NO_CAUSE, NO_FINAL_READ, Reason
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.shared import SharedState
@@ -29,18 +27,11 @@ def why_records_unread(header: Header, state: SharedState, partition: str) -> Re
 
 
 def why_offset_unread(header: Header, state: SharedState, group: str, partition: str) -> Reason | None:
-    """Like `why_records_unread`, for a group's offset of a partition.
-
-    The read also waits for the open transactions in the group's partition, of which an expected loss can leave one.
-    """
+    """Like `why_records_unread`, for a group's offset of a partition."""
     is_announced = header.final_offsets is None or partition in header.final_offsets.get(group, ())
     if header.claims is None or not is_announced:
         return NO_FINAL_READ
-    home = state.metadata.home(OFFSETS_TOPIC, group)
-    reason = _why_unavailable(header, state, home)
-    if reason is None and not header.is_real_kafka:
-        return blocked_by_transaction(state, Survivors(header, state), FETCHED, [home]).reason
-    return reason
+    return _why_unavailable(header, state, state.metadata.home(OFFSETS_TOPIC, group))
 
 
 def _why_unavailable(header: Header, state: SharedState, partition: str) -> Reason | None:

@@ -13,10 +13,14 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.kafka.final_reads import why_offset_unread
+from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transaction
+from fencepost.checkers.kafka.recovery.services import FETCHED
 from fencepost.checkers.policy.causes import AFTER_FINAL_READ, DELETED_TOPIC, Reason
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 
 
@@ -43,12 +47,18 @@ class CommitBalance:
         self._compared: dict[tuple[str, str], int] = {}
         #: the index of a commit's `ok` -> how it was lost
         self._losses: dict[int, Count] = {}
+        #: The groups whose final read has timed out.
+        self._timed_out: set[str] = set()
 
     def acknowledged(self, invocation: ev.CommitOffsets, answer: ev.CommitOffsets) -> None:
         """Take a commit that must be accounted for."""
         offsets = invocation.offsets if answer.offsets is None else answer.offsets
         if offsets:
             self._commits.append(_Commit(invocation.index, answer.index, answer.key, tuple(offsets)))
+
+    def timed_out(self, read: ev.FinalOffsets) -> None:
+        """Note a final read that has timed out."""
+        self._timed_out.add(read.key)
 
     def compared(self, group: str, partition: str, invocation: Event) -> None:
         """Note that the offset which a read returned was compared with the commits. Only a final read counts."""
@@ -91,4 +101,11 @@ class CommitBalance:
     def _why_unread(self, commit: _Commit, partition: str) -> Reason | None:
         if (commit.group, partition) in self._compared:
             return AFTER_FINAL_READ
-        return why_offset_unread(self._header, self._state, commit.group, partition)
+        return why_offset_unread(self._header, self._state, commit.group, partition) or self._why_blocked(commit.group)
+
+    def _why_blocked(self, group: str) -> Reason | None:
+        """A read waits for the open transactions in its group's partition, of which an expected loss can leave one."""
+        if group not in self._timed_out or self._header.is_real_kafka:
+            return None
+        home = self._state.metadata.home(OFFSETS_TOPIC, group)
+        return blocked_by_transaction(self._state, Survivors(self._header, self._state), FETCHED, [home]).reason

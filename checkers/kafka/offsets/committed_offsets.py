@@ -163,6 +163,8 @@ class CommittedOffsets(Generations):
             self._invoked[event.process] = event
             return
         invocation = self._invoked.pop(event.process, None)
+        if isinstance(event, ev.FinalOffsets) and event.error == "TIMED_OUT":
+            self._balance.timed_out(event)
         if invocation is None or event.type != OK:
             return
         if isinstance(invocation, ev.CommitOffsets) and isinstance(event, ev.CommitOffsets):

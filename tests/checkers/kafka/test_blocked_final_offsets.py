@@ -1,11 +1,17 @@
 """A group's offsets may go unread behind a transaction only if an expected loss keeps that from ending."""
 
 from fencepost.checkers.kafka.recovery import remaining_faults
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 
 #: The last replica of a partition of __consumer_offsets loses a COMMIT marker.
 SPEC = RunSpec(89200040, draws_cluster=True)
+
+
+def has_unread_offsets(results):
+    [offsets] = [one for one in results if one.checker == "committed-offsets"]
+    return any(claim.gaps for claim in offsets.claims)
 
 
 def test_a_lost_marker_explains_why_the_offsets_were_not_read():
@@ -17,6 +23,15 @@ def test_a_lost_marker_explains_why_the_offsets_were_not_read():
 def test_a_transaction_that_hangs_for_no_known_reason_does_not(monkeypatch):
     monkeypatch.setattr(remaining_faults, "loss_behind", lambda *_: None)
     result = run(SPEC)
-    [offsets] = [one for one in result.results if one.checker == "committed-offsets"]
     assert result.verdict == "invalid"
-    assert any(claim.gaps for claim in offsets.claims)
+    assert has_unread_offsets(result.results)
+
+
+def test_a_lost_marker_does_not_explain_a_read_that_failed_without_waiting():
+    result = run(SPEC)
+    events = [
+        event._replace(error="GROUP_AUTHORIZATION_FAILED") if event.f == "final-offsets" and event.error else event
+        for event in result.events
+    ]
+    assert not has_unread_offsets(run_checkers(result.header, result.events))
+    assert has_unread_offsets(run_checkers(result.header, events))
