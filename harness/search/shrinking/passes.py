@@ -33,6 +33,8 @@ _SEEDS_TRIED = 3
 _PARTS = 8
 #: The gap that `close_gaps` leaves between two start times, and how many of the longest gaps it tries.
 _SHORT_GAP_US, _GAPS_TRIED = 300_000, 3
+#: The fields of a shape that count the servers with the metadata, by mode.
+_QUORUMS = {"kraft": ("controllers",), "zk": ("zookeepers",), "migration": ("controllers", "zookeepers")}
 #: Optional fields of a fault; the fault is simpler without them.
 _EXTRAS = ("delay_us", "direction", "until", "name")
 #: The fields of a transaction that matter only if it polls.
@@ -197,7 +199,7 @@ def drop_nodes(shrinker: Shrinker) -> None:
         shrinker.accepts(shape=shape, workload=workload)
     if shrinker.spec.shape.node_racks() or shrinker.spec.assignments:
         return  # racks and assignments refer to the nodes
-    for name in ("brokers", "zookeepers" if shrinker.spec.mode == "zk" else "controllers"):
+    for name in ("brokers", *_QUORUMS[shrinker.spec.mode]):
         while getattr(shrinker.spec.shape, name) > 1:
             shape = replace(shrinker.spec.shape, **{name: getattr(shrinker.spec.shape, name) - 1})
             if not shrinker.accepts(shape=shape):

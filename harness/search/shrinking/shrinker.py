@@ -93,9 +93,10 @@ class Size:
 def size_of(spec: RunSpec) -> Size:
     """Return the size of a complete spec."""
     shape = spec.shape
-    controllers = 0 if shape.combined else shape.controllers  # combined nodes count as brokers
-    quorum = shape.zookeepers if spec.mode == "zk" else controllers
-    return Size(len(spec.faults or ()), len(spec.workload or ()), quorum + shape.brokers, spec.duration_us)
+    controllers = 0 if shape.combined or spec.mode == "zk" else shape.controllers  # combined nodes count as brokers
+    zookeepers = 0 if spec.mode == "kraft" else shape.zookeepers
+    nodes = shape.brokers + controllers + zookeepers
+    return Size(len(spec.faults or ()), len(spec.workload or ()), nodes, spec.duration_us)
 
 
 @dataclass(slots=True)
