@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/epoll.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -57,6 +58,8 @@ void end_alone(void);
 
 int poll_until(int64_t due_ns, struct pollfd *files, nfds_t count, const sigset_t *mask);
 int poll_at_once(struct pollfd *files, nfds_t count);
+int epoll_until(int64_t due_ns, int file, struct epoll_event *events, int count, const sigset_t *mask);
+int epoll_at_once(int file, struct epoll_event *events, int count, const sigset_t *mask);
 void end_spin(void);
 bool is_to_cluster(int file);
 

@@ -1,21 +1,31 @@
-/* While librdkafka has records that it may not send yet, its thread polls the broker's socket without a pause. The
- * clock follows CPU time, so five minutes of failing writes would take five minutes. Such a thread is therefore made to
- * rest now and then, as on a busy machine. It still wakes as soon as one of its descriptors is ready. */
+/* While librdkafka has records that it may not send yet, its thread polls the broker's socket without a pause. So does
+ * the consumer of Kafka Streams during some long faults. The clock follows CPU time, so five minutes of that would take
+ * five minutes. Such a thread is therefore made to rest now and then, as on a busy machine. It still wakes as soon as
+ * one of its descriptors is ready. */
 #include "clock.h"
 
-/* A thread spins if it polls so often in vain, with next to no work, and without a read, a write or a wait. */
+#include <dlfcn.h>
+#include <stdio.h>
+
+/* A thread spins if it polls so often in vain, with next to no work. */
 #define TURNS 100
 #define MOST_TURN_NS 10000
+#define MOST_JAVA_TURN_NS 40000
 /* The rest doubles from the first to the second, so a short spin is hardly late. */
 #define LEAST_REST_NS 1000000
 #define MOST_REST_NS 64000000
 
-static __thread struct {
+struct spin {
     int turns;
-    int64_t began_cpu_ns, rest_ns;
-} spin __attribute__((tls_model("initial-exec")));
+    int64_t began_cpu_ns, began_ns, rest_ns;
+};
 
-void end_spin(void) { spin.turns = spin.rest_ns = 0; }
+/* A read, a write, a wait or the waking of a thread ends the first. Java's loop wakes its heartbeat thread in every
+ * turn and competes with it for a lock, so there only a wait that takes time does. */
+static __thread struct spin in_poll __attribute__((tls_model("initial-exec")));
+static __thread struct spin in_epoll __attribute__((tls_model("initial-exec")));
+
+void end_spin(void) { in_poll = (struct spin){0}; }
 
 static int64_t cpu_ns(void) {
     struct timespec time;
@@ -32,14 +42,49 @@ static bool has_broker(const struct pollfd *files, nfds_t count) {
     return is_found;
 }
 
+/* Elsewhere an epoll with a broker is an event loop, which runs the application's own small steps too. */
+static bool is_selector_of_java_client(int file) {
+    int error = errno, member;
+    bool is_found = false;
+    char text[160];
+    snprintf(text, sizeof text, "/proc/self/fdinfo/%d", file);
+    FILE *members = dlsym(RTLD_DEFAULT, "JNI_CreateJavaVM") ? fopen(text, "re") : NULL;
+    while (members && !is_found && fgets(text, sizeof text, members))
+        is_found = sscanf(text, "tfd: %d", &member) == 1 && is_to_cluster(member);
+    if (members) fclose(members);
+    errno = error;
+    return is_found;
+}
+
+/* Counts a poll. Returns for how long the thread is to rest, or 0. */
+static int64_t count_turn(struct spin *spin, int ready, int64_t most_turn_ns) {
+    if (!ready && ++spin->turns == 1) {
+        spin->began_cpu_ns = cpu_ns();
+        spin->began_ns = now_ns();
+    }
+    if (!ready && spin->turns < TURNS) return 0;
+    struct spin ended = *spin;
+    *spin = (struct spin){0};
+    if (ready || cpu_ns() - ended.began_cpu_ns > TURNS * most_turn_ns) return 0;
+    if (now_ns() - ended.began_ns > MOST_REST_NS) return 0; /* it has slept by itself */
+    if (!ended.rest_ns) return LEAST_REST_NS;
+    return ended.rest_ns < MOST_REST_NS ? 2 * ended.rest_ns : MOST_REST_NS;
+}
+
 int poll_at_once(struct pollfd *files, nfds_t count) {
     int ready = REAL(poll)(files, count, 0);
-    if (!ready && ++spin.turns == 1) spin.began_cpu_ns = cpu_ns();
-    if (!ready && spin.turns < TURNS) return 0;
-    int64_t rest_ns = spin.rest_ns ? spin.rest_ns : LEAST_REST_NS;
-    end_spin();
-    if (ready || cpu_ns() - spin.began_cpu_ns > TURNS * MOST_TURN_NS || !has_broker(files, count)) return ready;
+    int64_t rest_ns = count_turn(&in_poll, ready, MOST_TURN_NS);
+    if (!rest_ns || !has_broker(files, count)) return ready;
     ready = poll_until(now_ns() + rest_ns, files, count, NULL);
-    if (!ready) spin.rest_ns = rest_ns < MOST_REST_NS ? 2 * rest_ns : rest_ns;
+    if (!ready) in_poll.rest_ns = rest_ns;
+    return ready;
+}
+
+int epoll_at_once(int file, struct epoll_event *events, int count, const sigset_t *mask) {
+    int ready = REAL(epoll_pwait)(file, events, count, 0, mask);
+    int64_t rest_ns = count_turn(&in_epoll, ready, MOST_JAVA_TURN_NS);
+    if (!rest_ns || !is_selector_of_java_client(file)) return ready;
+    ready = epoll_until(now_ns() + rest_ns, file, events, count, mask);
+    if (!ready) in_epoll.rest_ns = rest_ns;
     return ready;
 }

@@ -7,7 +7,6 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdarg.h>
-#include <sys/epoll.h>
 #include <sys/sem.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -109,14 +108,14 @@ int __ppoll_chk(struct pollfd *files, nfds_t count, Time timeout, const sigset_t
     return ppoll(files, count, timeout, mask);
 }
 
-static int epoll_until(int64_t due_ns, int file, struct epoll_event *events, int count, const sigset_t *mask) {
+int epoll_until(int64_t due_ns, int file, struct epoll_event *events, int count, const sigset_t *mask) {
     if (is_alone_until(due_ns)) return jump_unless(REAL(epoll_pwait)(file, events, count, 0, mask), due_ns);
     return POLL(due_ns, mask, REAL(epoll_pwait)(file, events, count, own.limit.tv_sec ? -1 : 0, &during));
 }
 
 int epoll_pwait(int file, struct epoll_event *events, int count, int ms, const sigset_t *mask) {
-    if (!ms || !is_joined()) return REAL(epoll_pwait)(file, events, count, ms, mask);
-    return epoll_until(after_ms(ms), file, events, count, mask);
+    if (!is_joined()) return REAL(epoll_pwait)(file, events, count, ms, mask);
+    return ms ? epoll_until(after_ms(ms), file, events, count, mask) : epoll_at_once(file, events, count, mask);
 }
 
 int epoll_wait(int file, struct epoll_event *events, int count, int ms) {

@@ -159,6 +159,28 @@ def test_only_a_thread_that_spins_on_a_broker_is_made_to_rest(
     assert clock_s > 3 * cpu_s if rests else clock_s < 1.1 * cpu_s + 0.02
 
 
+def test_an_event_loop_with_a_broker_is_not_made_to_rest() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        ran = python(
+            f"broker, loop = socket.create_connection({server.getsockname()}), select.epoll()\n"
+            "loop.register(broker, select.EPOLLIN); began = time.monotonic(), time.process_time()\n"
+            "while time.monotonic() < began[0] + 0.1: loop.poll(0)\n"
+            "print(time.monotonic() - began[0], time.process_time() - began[1])",
+            broker_port=server.getsockname()[1],
+        )
+    clock_s, cpu_s = map(float, ran.output.split())
+    assert clock_s < 1.1 * cpu_s + 0.02
+
+
+@pytest.mark.skipif(shutil.which("javac") is None, reason="needs a JDK")
+def test_a_java_thread_rests_only_once_its_selector_has_a_broker() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+        ran = run(["java", "-XX:TieredStopAtLevel=1", SOURCE.with_name("Spin.java"), port], broker_port=port)
+    without_broker, with_broker = map(int, ran.output.split())
+    assert with_broker < 5000 < without_broker
+
+
 def test_two_fast_timers_are_on_time_without_a_look_at_all_threads_for_each(monkeypatch: pytest.MonkeyPatch) -> None:
     looks, is_busy = [], RunThreads.is_busy
     monkeypatch.setattr(RunThreads, "is_busy", lambda self: looks.append(is_busy(self)) or looks[-1])
