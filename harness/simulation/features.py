@@ -37,7 +37,11 @@ _FEATURES: dict[str, dict[int, Feature]] = {
         15: Feature.OFFSETS_IN_ZOOKEEPER,
         **dict.fromkeys((17, 20), Feature.RETENTION),
     },
-    "migration": {14: Feature.PARTIAL_FAILURES, 17: Feature.RETENTION},
+    "migration": {
+        **dict.fromkeys((12, 19, 22), Feature.TRANSACTIONS),
+        14: Feature.PARTIAL_FAILURES,
+        17: Feature.RETENTION,
+    },
 }
 _STALLS = ("late-timers", "full-queue")
 _KINDS: dict[tuple[str, Feature | None], tuple[str, ...]] = {

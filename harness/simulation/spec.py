@@ -177,7 +177,7 @@ def uses_transactions(spec: RunSpec) -> bool:
         return spec.workload_kind == TRANSACTIONS
     if spec.producer_properties.get("transactional.id"):
         return True
-    # Nobody has asked for transactions, so the seed decides. In ZooKeeper mode a few fixed seeds get them, unless the
+    # Nobody has asked for transactions, so the seed decides. On ZooKeeper a few fixed seeds get them, unless the
     # consumers are those before Kafka 0.9. In KRaft mode a random share of the seeds does.
     if spec.draws_cluster and feature_of(spec.mode, spec.seed) == Feature.TRANSACTIONS:
         return not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)

@@ -28,6 +28,7 @@ from fencepost.nemesis.generators.steps.choices import (
 )
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
+from fencepost.nemesis.kinds.traffic import HoldMessage
 from fencepost.nemesis.sequences.kraft import HERE, Target, hit_by
 
 #: A handover takes a few messages and fsyncs, whatever the timeouts are.
@@ -137,14 +138,40 @@ def absence(context: Context) -> list[Fault]:
     return [*next(work)(context), away, *next(work)(misses), *filling]
 
 
+def relapse(context: Context) -> list[Fault]:
+    """Restart a follower, and hold a message that takes it back. Meanwhile it restarts again, or the sender does."""
+    rng, group = context.rng, context.group
+    first = _restart(context, group.follower, brief_us(context))
+    context = context.after(first)
+    sent = at(context, SENT + rng.choice(group.rejoining))
+    hold = Fault(HoldMessage.name, 3 * context.timeout_us, None, sent, dict(HERE), name=context.next_name)
+    context = context.after(hold)
+    target = hit_by(str(rng.choice((first, hold)).name))
+    again = _restart(context, target, brief_us(context), at(context, FAULT_BEGAN, delay_us=MILLISECOND_US))
+    back = Trigger("broker.became-follower", delay_us=rng.below(context.timeout_us), by=again.name, after=again.name)
+    return [first, replace(hold, until=back), again]
+
+
+def oversleeping(context: Context) -> list[Fault]:
+    """Pause the leader while its successor makes changes. It wakes up to requests from nodes that know more than it."""
+    rng, group = context.rng, context.group
+    duration_us = rng.between(context.timeout_us * 3 // 2, context.timeout_us * 5 // 2)
+    # The first restart opens connections to the leader, on which the requests after the second one go out.
+    first = _restart(context, group.follower, brief_us(context))
+    later = replace(context, at_us=context.at_us + context.timeout_us * 7 // 4)
+    pause = fault_of(later, "pause", None, group.leader, duration_us)
+    return [first, pause, _restart(later.after(pause), hit_by(context.next_name), brief_us(context))]
+
+
 def _cut_from_peers(context: Context, trigger: Trigger | None, target: Target, duration_us: int) -> Fault:
     cut = fault_of(context, "cut-roles", trigger, target, duration_us)
     return replace(cut, others=context.group.peers, direction=None)
 
 
-def _restart(context: Context, target: Target, duration_us: int) -> Fault:
+def _restart(context: Context, target: Target, duration_us: int, trigger: Trigger | None = None) -> Fault:
     """Shut a node down, or crash it."""
-    return fault_of(context, context.rng.choice(("shutdown", kind_with(context, (CRASH,)))), None, target, duration_us)
+    name = context.rng.choice(("shutdown", kind_with(context, (CRASH,))))
+    return fault_of(context, name, trigger, target, duration_us)
 
 
 def _beats(context: Context, beat_us: int, number: int) -> list[Context]:
@@ -197,9 +224,8 @@ def _move(context: Context, trigger: Trigger | None = None) -> list[Fault]:
         # The quorum's timeout is about as short as a beat, and a leader that is cut off keeps its unfinished work.
         cut = fault_of(context, "cut-roles", trigger, context.group.leader, 2 * context.timing.fetch_timeout_us)
         return [replace(cut, others="controllers")]
-    name = rng.choice(("shutdown", kind_with(context, (CRASH,))))
     duration_us = rng.between(context.timeout_us // 8, context.timeout_us * 5 // 4)
-    return [fault_of(context, name, trigger, context.group.leader, duration_us)]
+    return [_restart(context, context.group.leader, duration_us, trigger)]
 
 
 def _move_at_work(context: Context) -> list[Fault]:

@@ -35,7 +35,7 @@ from fencepost.nemesis.kinds.traffic import HoldMessage
 from fencepost.nemesis.sequences.kraft import HERE, Target
 
 #: A trigger counts from this long before its moment, so that it still fires if shrinking moves the moment a little.
-_SLACK_US = 50_000
+SLACK_US = 50_000
 #: A point that occurs more often than this around a handover is routine traffic.
 _MOST_IF_SPECIAL = 12
 
@@ -85,7 +85,7 @@ def _trigger(context: Context, scene: Scene, moment: Moment) -> Trigger:
     earlier_us = [one.time_us + 1 for one in scene.moments if one[1:] == moment[1:] and one.time_us < moment.time_us]
     return Trigger(
         moment.point,
-        from_us=max(context.at_us, moment.time_us - _SLACK_US, *earlier_us),
+        from_us=max(context.at_us, moment.time_us - SLACK_US, *earlier_us),
         on=_node(moment.node),
         peers=None if moment.peer is None else (moment.peer,),
     )
@@ -231,6 +231,24 @@ def outdating(context: Context, messages: Sequence[Moment]) -> list[Fault]:
         hold = replace(hold, until=Trigger(point, delay_us=delay_us, after=later.next_name))
     target = rng.weighted(((HERE, 5), (PEER, 3), (group.leader, 2), (group.follower, 3)))
     return _with_sequel(context, [hold, *_replace_node(later, _soon(later), target)], sometimes(_SEQUEL, 1, 4))
+
+
+def repetition(context: Context, requests: Sequence[Moment]) -> list[Fault]:
+    """Hold a request and replace its sender. It arrives just after the same request of the successor."""
+    rng, request = context.rng, context.rng.choice(requests)
+    assert request.peer is not None
+    context = replace(context, at_us=request.time_us)
+    hold = _hold(context, Scene(request.time_us, (request.node,), requests), request, 3 * context.timeout_us)
+    later = context.after(hold)
+    name = rng.choice(("pause", "shutdown"))
+    leaving = fault_of(later, name, _soon(later), HERE, _until_replaced_us(context))
+    repeated = Trigger(
+        RECEIVED + request.point.removeprefix(SENT),
+        delay_us=log_uniform(rng, 100, 8 * MILLISECOND_US),
+        after=leaving.name,
+        on=_node(request.peer),
+    )
+    return [replace(hold, until=repeated), leaving]
 
 
 def overtaking(context: Context, requests: Sequence[Moment]) -> list[Fault]:

@@ -50,6 +50,7 @@ _GROUP_STEPS = (
 )
 #: Many runs never send these messages, or only while they start.
 _SELDOM_SENT = ("EndQuorumEpoch", "FetchSnapshot", "AllocateProducerIds", "StopReplica", "ControlledShutdown")
+_CONTROL_REQUESTS = ("LeaderAndIsrRequest", "UpdateMetadataRequest", "StopReplicaRequest")
 _CHANGES = ("create-topic", "delete-topic", "alter-config", "reassign-partition")
 
 
@@ -64,8 +65,10 @@ class Group:
     healthy group passes the last two again and again. rejoined: the point at which a follower is back.
     steps: the points that mark progress or a change of state.
     messages: the types of its messages. requests: the kinds of fault with which an operator gives it work.
+    rejoining: the types of message with which a restarted follower is taken back.
+    commands: the types of the leader's requests that a successor sends again.
     inner: the points between the steps of its operations. loading: those at which a new leader reads its state.
-    Only coordinators have these. A point or message that is listed several times is chosen more often.
+    Only coordinators have these two. A point or message that is listed several times is chosen more often.
     """
 
     partition: str
@@ -83,6 +86,8 @@ class Group:
     requests: tuple[str, ...] = _CHANGES
     inner: tuple[str, ...] = ()
     loading: tuple[str, ...] = ()
+    rejoining: tuple[str, ...] = ()
+    commands: tuple[str, ...] = ()
 
     @property
     def is_quorum(self) -> bool:
@@ -177,6 +182,7 @@ def controller(timing: FaultTiming, partition: str) -> Group:
             "controller.registered-broker",
             _steps(timing, "controller.", "broker-state", "node-started", "controller-renounced"),
             _weighted(*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES),
+            rejoining=("BrokerRegistrationRequest", "AlterPartitionRequest"),
         )
     return Group(
         partition,
@@ -192,6 +198,8 @@ def controller(timing: FaultTiming, partition: str) -> Group:
         (*_steps(timing, "controller.", "broker-list", "zk-session-expired"), "broker.registered"),
         (*events.ZK_CONTROLLER_MESSAGES, *events.SESSION_MESSAGES, "AdminRequest", "EnvelopeRequest"),
         (*_CHANGES, "delete-controller"),
+        rejoining=("UpdateMetadataRequest", "LeaderAndIsrRequest", "AlterPartitionRequest"),
+        commands=_CONTROL_REQUESTS,
     )
 
 
@@ -211,6 +219,7 @@ def replicas(timing: FaultTiming, partition: str) -> Group:
         _steps(timing, "broker.", "broker-state"),
         (*events.REPLICATION_MESSAGES, *events.REPLICATION_MESSAGES, *events.RECORD_MESSAGES),
         ("elect-leader", "reassign-partition", "alter-config"),
+        rejoining=("AlterPartitionRequest",),
     )
 
 
@@ -283,6 +292,7 @@ def producers(timing: FaultTiming, partition: str) -> Group:
         ("elect-leader", "reassign-partition"),
         _reached(timing, *_TRANSACTION_STEPS),
         _TRANSACTION_LOADING,
+        commands=("WriteTxnMarkersRequest",),
     )
 
 
@@ -305,6 +315,7 @@ def markers(timing: FaultTiming, partition: str) -> Group:
         ("elect-leader", "reassign-partition"),
         _reached(timing, *_TRANSACTION_STEPS),
         _TRANSACTION_LOADING,
+        commands=("WriteTxnMarkersRequest",),
     )
 
 
@@ -332,4 +343,5 @@ def migration(timing: FaultTiming, partition: str) -> Group:
             "roll-back",
             "hasty-roll-back",
         ),
+        commands=_CONTROL_REQUESTS,
     )

@@ -33,8 +33,9 @@ class Injector:
         self._active: dict[int, list[Injection]] = {}
         #: The faults that were already injected, skipped or left out.
         self._done: dict[int, None] = {}
-        #: The indexes of the faults whose time or point has come.
+        #: The indexes of the faults whose time or point has come, and when that was.
         self.fired: list[int] = []
+        self.fired_us: dict[int, int] = {}
         #: The number of faults that keep a node in a condition, by (condition, node).
         self._holds: dict[tuple[str, int], int] = {}
 
@@ -128,6 +129,7 @@ class Injector:
             return
         self._done[index] = None
         self.fired.append(index)
+        self.fired_us[index] = self._cluster.now_us
         fault = self._faults[index]
         kind = KINDS[fault.kind]
         rng = self._rng(index if fault.draws is None else fault.draws)

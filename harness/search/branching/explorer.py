@@ -8,7 +8,7 @@ Each round has three steps:
 
 1. Try two thirds of its branches on the seed's own run.
 2. Make the branch with the rarest states the new trunk, and try the last third on that.
-3. Run that trunk to its end, with the checks of recovery and the final reads.
+3. Run that trunk to its end, with further faults up to the heal, the checks of recovery and the final reads.
 
 A branch that fails only raises a `Suspicion`. Its spec, which is the run's input with the further faults, is then run
 from the start like any other, and that gives the verdict.
@@ -25,12 +25,12 @@ from fencepost.harness.runs.run import RunResult
 from fencepost.harness.runtime.forking import ForkError
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.branching.handovers import HandoverKind
-from fencepost.harness.search.branching.planner import Plan, Planner
+from fencepost.harness.search.branching.plan import Plan
+from fencepost.harness.search.branching.planner import Planner
 from fencepost.harness.search.branching.rarity import state_ids
 from fencepost.harness.search.branching.trace import Trace
 from fencepost.harness.search.branching.trunk import Suspicion, Trunk
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.histories.recorder import digest
 from fencepost.model.kernel.randomness import Stream
 
 #: Of each so many branches, one runs to the end.
@@ -43,7 +43,7 @@ _REFUSAL_WORTH = 10
 class Explored:
     """What the branches of a seed have shown.
 
-    refusals: how often each fencing check refused something in the short ones.
+    refusals: how often each fencing check refused something during their faults.
     states: for each state that was not common, how many of the run and its branches reached it.
     failure: the run of the first branch that is not valid. No branch is tried after it.
     gap: why a branch has no result.
@@ -128,8 +128,17 @@ class Explorer:
         counts.nested += counts.tried - before
         if not self._is_over:
             counts.finished += 1
-            if (suspicion := trunk.finish()) is not None:
+            if (suspicion := self._finish(trunk, rarest.trace.to_us)) is not None:
                 self._confirm(trunk.spec, suspicion)
+
+    def _finish(self, trunk: Trunk, settled_us: int) -> Suspicion | None:
+        """Run a trunk to its end. The time up to the heal must be simulated anyway, so it gets more faults."""
+        while plan := self._planner.sequel(trunk.spec, max(settled_us, trunk.now_us)):
+            followed = trunk.follow(plan)
+            if isinstance(followed, Suspicion):
+                return followed
+            self._explored.refusals.update(followed.refusals)
+        return trunk.finish()
 
     def _try_all(self, trunk: Trunk, plans: Sequence[Plan]) -> list[_Branch]:
         """Return the branches that have passed."""
@@ -158,7 +167,7 @@ class Explorer:
         if not result and not is_set_aside:  # only a valid result is true
             self._explored.failure = result
             self._explored.counts.failed += 1
-        elif digest(result.events[: suspicion.events]) != suspicion.digest:
+        elif not suspicion.is_repeated_by(result.events):
             self._explored.gap = Gap(GapKind.NOT_CHECKED, "a branch did not pass, and its replay took another course")
 
     def _rarity(self, branch: _Branch) -> Fraction:

@@ -3,7 +3,8 @@
 The branching search copies a run at such a moment, and adds faults that hit the nodes which take part in it.
 """
 
-from collections.abc import Iterable
+import math
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
@@ -48,13 +49,13 @@ class Handover(NamedTuple):
 class Protocol(NamedTuple):
     """How to branch at a kind of handover.
 
-    group: returns the nodes, messages and timeouts of the protocol, at which the faults aim.
+    groups: each returns nodes, messages and timeouts of the protocol, at which the faults aim.
     tactics: what those faults do.
     weight: how often it is chosen.
     quorum: where the protocol keeps its metadata, "controllers" or "zookeepers"; None if it exists with both.
     """
 
-    group: groups.GroupOf
+    groups: Sequence[groups.GroupOf]
     tactics: tactics.Tactics
     weight: int
     quorum: str | None = None
@@ -65,18 +66,18 @@ class Protocol(NamedTuple):
 
 
 PROTOCOLS = {
-    HandoverKind.QUORUM_LEADER: Protocol(groups.quorum, tactics.IN_QUORUM, 6, "controllers"),
-    HandoverKind.CONTROLLER: Protocol(groups.controller, tactics.AT_CONTROLLER, 6),
-    HandoverKind.PARTITION_LEADER: Protocol(groups.replicas, tactics.AMONG_REPLICAS, 8),
-    HandoverKind.BROKER_EPOCH: Protocol(groups.controller, tactics.AT_CONTROLLER, 3),
-    HandoverKind.GROUP_COORDINATOR: Protocol(groups.consumers, tactics.AT_COORDINATOR, 2),
-    HandoverKind.TRANSACTION_COORDINATOR: Protocol(groups.markers, tactics.AT_COORDINATOR, 4),
-    HandoverKind.ZOOKEEPER_LEADER: Protocol(groups.quorum, tactics.IN_QUORUM, 5, "zookeepers"),
-    HandoverKind.ZOOKEEPER_SESSION: Protocol(groups.controller, tactics.AT_CONTROLLER, 2, "zookeepers"),
-    HandoverKind.VOTER_SET: Protocol(groups.quorum, tactics.IN_QUORUM, 16, "controllers"),
-    HandoverKind.MIGRATION_STEP: Protocol(groups.migration, tactics.IN_MIGRATION, 14),
-    HandoverKind.MIGRATION_TAKEOVER: Protocol(groups.migration, tactics.IN_MIGRATION, 90, "zookeepers"),
-    HandoverKind.REBALANCE: Protocol(groups.members, tactics.AT_COORDINATOR, 1),
+    HandoverKind.QUORUM_LEADER: Protocol([groups.quorum], tactics.IN_QUORUM, 6, "controllers"),
+    HandoverKind.CONTROLLER: Protocol([groups.controller], tactics.AT_CONTROLLER, 6),
+    HandoverKind.PARTITION_LEADER: Protocol([groups.replicas], tactics.AMONG_REPLICAS, 8),
+    HandoverKind.BROKER_EPOCH: Protocol([groups.controller], tactics.AT_CONTROLLER, 3),
+    HandoverKind.GROUP_COORDINATOR: Protocol([groups.consumers], tactics.AT_COORDINATOR, 2),
+    HandoverKind.TRANSACTION_COORDINATOR: Protocol([groups.markers, groups.producers], tactics.AT_COORDINATOR, 6),
+    HandoverKind.ZOOKEEPER_LEADER: Protocol([groups.quorum], tactics.IN_QUORUM, 5, "zookeepers"),
+    HandoverKind.ZOOKEEPER_SESSION: Protocol([groups.controller], tactics.AT_CONTROLLER, 2, "zookeepers"),
+    HandoverKind.VOTER_SET: Protocol([groups.quorum], tactics.IN_QUORUM, 16, "controllers"),
+    HandoverKind.MIGRATION_STEP: Protocol([groups.migration], tactics.IN_MIGRATION, 14),
+    HandoverKind.MIGRATION_TAKEOVER: Protocol([groups.migration], tactics.IN_MIGRATION, 90, "zookeepers"),
+    HandoverKind.REBALANCE: Protocol([groups.members], tactics.AT_COORDINATOR, 2),
 }
 #: The events that report a handover, by the name of their type: `F` in the class, and `f` in an event.
 _KINDS = {
@@ -96,6 +97,16 @@ _KINDS = {
     ev.GroupGeneration.F: HandoverKind.REBALANCE,
     ev.ConsumerGroupChanged.F: HandoverKind.REBALANCE,
 }
+
+
+def weight_of(kind: HandoverKind, timing: FaultTiming) -> int:
+    """Return how often a kind is chosen in a run. Coordinators get more branches if its workload is about them."""
+    is_of_workload = kind == HandoverKind.TRANSACTION_COORDINATOR or (
+        kind == HandoverKind.REBALANCE and bool(timing.group_protocol)
+    )
+    # The odds that a seed's own faults hit only its coordinators, rounded up.
+    odds = math.ceil(timing.coordinators_percent / (100 - timing.coordinators_percent))
+    return PROTOCOLS[kind].weight * (odds if is_of_workload else 1)
 
 
 def handovers(events: Iterable[Event]) -> list[Handover]:

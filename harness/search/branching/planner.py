@@ -4,6 +4,9 @@ A branch is a copy of a run that goes on with further faults. A handover is a mo
 a change of leader; fencing bugs show there. The trace lists the run's handovers, and its moments: the messages and
 observations for which a fault can wait. Each branch gets a kind of handover, one handover of that kind, and a tactic.
 
+A tactic of several steps seldom succeeds amid other faults. So a branch leaves out the run's later ones. Most tactics
+that cause their own handovers begin early, while the cluster is still healthy.
+
 The faults themselves come from generators such as `churn` and `outdating`. Their `Context` has the start time
 (`at_us`), the allowed kinds of fault, and the protocol to attack (`group`): its nodes, its types of message, and the
 nodes that it depends on (`upstream`). `context.timeout_us` is the protocol's timeout.
@@ -11,10 +14,11 @@ nodes that it depends on (`upstream`). `context.timeout_us` is the protocol's ti
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 
 from fencepost.harness.search.branching import focus
-from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind
+from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, weight_of
+from fencepost.harness.search.branching.plan import Plan, later_faults
 from fencepost.harness.search.branching.tactics import Tactic
 from fencepost.harness.search.branching.trace import Trace
 from fencepost.harness.simulation.generation import fault_timing_of
@@ -24,8 +28,9 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import SENT
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.generators.bursts import absence, attrition, backlog, churn, succession
+from fencepost.nemesis.generators.bursts import absence, attrition, backlog, churn, oversleeping, relapse, succession
 from fencepost.nemesis.generators.continuations import (
+    SLACK_US,
     Moment,
     Scene,
     continuation,
@@ -33,12 +38,13 @@ from fencepost.nemesis.generators.continuations import (
     outdating,
     overtaking,
     provocation,
+    repetition,
 )
 from fencepost.nemesis.generators.generator import Context, Generator, length_us, mix
 from fencepost.nemesis.generators.registry import AT_COORDINATORS
 from fencepost.nemesis.generators.selection import further_kinds, only_kinds
 from fencepost.nemesis.generators.swarm import by_effect
-from fencepost.nemesis.schedule.reading import renamed
+from fencepost.nemesis.schedule.reading import fault_from_data, renamed
 
 #: A handover takes at least this long before and after its event: the time of a few messages and fsyncs.
 _LEAST_US = 30_000
@@ -54,6 +60,7 @@ _PROVOKED = (
     HandoverKind.ZOOKEEPER_LEADER,
     HandoverKind.CONTROLLER,
     HandoverKind.PARTITION_LEADER,
+    HandoverKind.GROUP_COORDINATOR,
     HandoverKind.TRANSACTION_COORDINATOR,
 )
 #: The tactics that need to know nothing about the run.
@@ -63,37 +70,12 @@ _UNAIMED: dict[Tactic, Generator] = {
     Tactic.SUCCESSION: succession,
     Tactic.ATTRITION: attrition,
     Tactic.ABSENCE: absence,
+    Tactic.RELAPSE: relapse,
+    Tactic.OVERSLEEP: oversleeping,
     Tactic.STEP: mix(*((entry.generate, entry.weight) for entry in AT_COORDINATORS)),
 }
 #: Sent messages, by their type and the roles of their sender and receiver.
 _Messages = dict[tuple[str, tuple[str, str]], list[Moment]]
-
-
-@dataclass(frozen=True, slots=True)
-class Plan:
-    """A branch that is to be tried.
-
-    kind: the handover that its faults meet or cause.
-    faults: those that it adds to the run.
-    settle_us: how long it goes on after them.
-    operations: what its clients do meanwhile instead of their routine.
-    """
-
-    kind: HandoverKind
-    faults: Sequence[Fault]
-    settle_us: int
-    operations: focus.Replacements = field(default_factory=dict)
-
-    @property
-    def begin_us(self) -> int:
-        """The time from which it can differ from the run."""
-        return min(fault.begin_us for fault in self.faults)
-
-    def applied_to(self, spec: RunSpec) -> RunSpec:
-        """Return the branch's spec, given that of the run."""
-        faults = [*(spec.faults or ()), *(fault.to_data() for fault in self.faults)]
-        workload = [self.operations.get(place, one) for place, one in enumerate(spec.workload or ())]
-        return replace(spec, faults=faults, workload=workload)
 
 
 class Planner:
@@ -105,10 +87,15 @@ class Planner:
 
     def __init__(self, spec: RunSpec, trace: Trace, rng: Stream) -> None:
         self._spec, self._trace, self._rng = spec, trace, rng
+        self._schedule = [fault_from_data(fault, "the run") for fault in spec.faults or ()]
         config = config_of(spec)
         times = phases(spec.mode, spec.duration_us, config, spec.shape)
         timing = self._timing = fault_timing_of(spec, config, times).normalized()
         self._from_us = max(timing.begin_us, trace.from_us)
+        #: Otherwise the trace is that of a branch.
+        self._is_whole_run = trace.from_us < timing.begin_us
+        # A migration has not begun at first.
+        self._may_begin_early = self._is_whole_run and not timing.is_migration
         # Branches begin in the first six sevenths of the fault phase. Later faults would be ended too soon to matter.
         self._to_us = max(self._from_us, min((timing.begin_us + 6 * timing.end_us) // 7, trace.to_us))
         #: The handovers in that time. An empty list means that a branch must cause one of this kind itself.
@@ -118,9 +105,8 @@ class Planner:
                 self._handovers.setdefault(handover.kind, []).append(handover)
             elif handover.kind in _PROVOKED:
                 self._handovers.setdefault(handover.kind, [])
-        # A change of a partition's leader can always be caused. Offer it if there is nothing else, and for the trace of
-        # a whole run, which begins before the first fault.
-        if not self._handovers or trace.from_us < timing.begin_us:
+        # A change of a partition's leader can always be caused. Offer it if there is nothing else, and in a whole run.
+        if not self._handovers or self._is_whole_run:
             self._handovers.setdefault(HandoverKind.PARTITION_LEADER, [])
         self._messages = _by_type_and_roles(spec, trace.between(self._from_us, self._to_us))
 
@@ -133,21 +119,54 @@ class Planner:
         plans = [self._plan() for _ in range(number)]
         return sorted(filter(None, plans), key=lambda plan: plan.begin_us)
 
-    def _plan(self) -> Plan | None:
-        """Choose the kind of handover first, so that the frequent kinds do not crowd out the others."""
-        rng = self._rng
-        first = len(self._spec.faults or ())  # the position of the first added fault in the schedule
+    def sequel(self, spec: RunSpec, at_us: int) -> Plan | None:
+        """Return further faults for a branch that has settled at this time, or None if the heal is near."""
+        if at_us >= self._to_us:
+            return None
         for _ in range(_ATTEMPTS):
-            kind = rng.weighted([(kind, PROTOCOLS[kind].weight) for kind in self._handovers])
-            handover = rng.choice(self._handovers[kind]) if self._handovers[kind] else None
-            context = self._context(kind, None if handover is None else handover.key)
-            faults = self._faults(rng.weighted(list(PROTOCOLS[kind].tactics.items())), context, handover)
-            # Keep the kinds that --faults allows.
-            if faults := only_kinds(faults, further_kinds(context.timing, self._spec.draw_from)):
-                # No other fault of the run has these names and random streams.
-                own = [replace(one, draws=place) for place, one in enumerate(renamed(faults, f"b{first}"), first)]
-                return Plan(kind, own, max(context.timeout_us // 2, _LEAST_SETTLE_US), self._focus(context, own))
+            kind, tactic = self._kind_and_tactic()
+            if tactic in _UNAIMED:
+                context = replace(self._context(kind, None), at_us=at_us + 1)
+                if plan := self._plan_with(spec, kind, context, _UNAIMED[tactic](context)):
+                    return plan
         return None
+
+    def _plan(self) -> Plan | None:
+        for _ in range(_ATTEMPTS):
+            kind, tactic = self._kind_and_tactic()
+            is_early = tactic in _UNAIMED and self._may_begin_early and self._rng.chance(3, 4)
+            handover = self._rng.choice(self._handovers[kind]) if self._handovers[kind] and not is_early else None
+            context = self._context(kind, None if handover is None else handover.key)
+            faults = _UNAIMED[tactic](context) if is_early else self._faults(tactic, context, handover)
+            if plan := self._plan_with(self._spec, kind, context, faults):
+                return self._undisturbed(plan, handover) if self._is_whole_run else plan
+        return None
+
+    def _kind_and_tactic(self) -> tuple[HandoverKind, Tactic]:
+        """Choose the kind of handover first, so that the frequent kinds do not crowd out the others."""
+        kind = self._rng.weighted([(kind, weight_of(kind, self._timing)) for kind in self._handovers])
+        return kind, self._rng.weighted(list(PROTOCOLS[kind].tactics.items()))
+
+    def _plan_with(self, spec: RunSpec, kind: HandoverKind, context: Context, faults: Sequence[Fault]) -> Plan | None:
+        """Return the plan that adds to the spec those of the faults that `--faults` allows. None if it allows none."""
+        faults = only_kinds(faults, further_kinds(context.timing, spec.draw_from))
+        if not faults:
+            return None
+        # No other fault of the run has these names and random streams.
+        first = max((fault.get("draws", place) + 1 for place, fault in enumerate(spec.faults or ())), default=0)
+        own = [replace(one, draws=place) for place, one in enumerate(renamed(faults, f"b{first}"), first)]
+        return Plan(
+            kind,
+            own,
+            settle_us=max(context.timeout_us // 2, _LEAST_SETTLE_US),
+            operations=self._focus(context, own),
+            notice_us=0 if context.group.is_quorum else context.timeout_us,
+        )
+
+    def _undisturbed(self, plan: Plan, handover: Handover | None) -> Plan:
+        """Leave out the run's faults after the moment at which the plan aims."""
+        aim_us = max(plan.begin_us + SLACK_US, 0 if handover is None else handover.time_us)
+        return replace(plan, left_out=later_faults(self._schedule, self._trace.fired_us, aim_us))
 
     def _focus(self, context: Context, faults: Sequence[Fault]) -> focus.Replacements:
         """Return operations that give the attacked group work. Some branches have none, because a write can repair."""
@@ -168,6 +187,8 @@ class Planner:
                 return provocation(self._near(context, None)) if handover is None else self._inside(context, handover)
             case Tactic.OUTDATE:
                 return self._outdating(context, self._messages_for(handover))
+            case Tactic.REPEAT:
+                return self._repeating(context)
             case Tactic.INTERRUPT:
                 return self._interrupting(context, self._messages_for(handover))
             case Tactic.OVERTAKE:
@@ -198,7 +219,8 @@ class Planner:
         timing = PROTOCOLS[kind].timing(self._timing)
         partition = key if key is not None and key in timing.partitions else self._rng.choice(timing.partitions)
         # A coordinator's protocol takes the first partition of its internal topic, so put the chosen one in front.
-        group = PROTOCOLS[kind].group(replace(timing, partitions=(partition, *timing.partitions)), partition)
+        group_of = self._rng.choice(PROTOCOLS[kind].groups)
+        group = group_of(replace(timing, partitions=(partition, *timing.partitions)), partition)
         return Context(self._rng, timing, group, by_effect(further_kinds(timing, self._spec.draw_from)), self._from_us)
 
     def _inside(self, context: Context, handover: Handover) -> list[Fault]:
@@ -220,6 +242,15 @@ class Planner:
                 weight = (1 + self._trace.epoch_fields[message]) ** 2
                 weighted.append((moments, weight if "Response" in message else weight * 3))
         return outdating(context, self._rng.weighted(weighted)) if weighted else []
+
+    def _repeating(self, context: Context) -> list[Fault]:
+        """Return faults at one of the leader's commands to another node."""
+        commands = [
+            to_others
+            for (message, _), moments in self._messages.items()
+            if message in context.group.commands and (to_others := [one for one in moments if one.peer != one.node])
+        ]
+        return repetition(context, self._rng.choice(commands)) if commands else []
 
     def _overtaking(self, context: Context, handover: Handover) -> list[Fault]:
         """Return faults at one of the successor's requests to ZooKeeper. Those next to the handover are preferred."""

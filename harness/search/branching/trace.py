@@ -5,7 +5,7 @@ a further fault can wait. The search prefers a branch, a copy of the run with fu
 """
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.harness.analysis.past import ROUTINE
@@ -32,6 +32,7 @@ class Trace:
     handovers, moments: those before the end of the fault phase (the heal). No fault can begin later.
     states: the ids of the protocol states that it reached.
     refusals: how often each fencing check refused something.
+    fired_us: when each fault of the run fired, by its position in the schedule.
     """
 
     from_us: int
@@ -41,6 +42,7 @@ class Trace:
     moments: list[_PlainMoment]
     states: frozenset[int]
     refusals: Counter[str]
+    fired_us: dict[int, int] = field(default_factory=dict)
 
     def between(self, from_us: int, to_us: int) -> list[Moment]:
         """Return the moments of this time, including both ends."""
@@ -107,4 +109,5 @@ class Tracer:
             moments=moments,
             states=state_ids(states(events)),
             refusals=execution.refusals - self._refused,
+            fired_us=dict(execution.injector.fired_us),
         )

@@ -9,6 +9,7 @@ returns None unless the simulation has crashed.
 """
 
 import gc
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Self
 
@@ -17,15 +18,18 @@ from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.runs.run import begin_search_run, drive
 from fencepost.harness.runtime import forking
-from fencepost.harness.search.branching.planner import Plan
+from fencepost.harness.search.branching.plan import Plan
 from fencepost.harness.search.branching.trace import Trace, Tracer
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.event import FAULT, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.recorder import digest
 
 #: The interval at which a short branch looks whether its faults are over.
 _STEP_US = 50_000
 #: A short branch ends after this many times its `settle_us`, even if its faults are not over.
-_LONGEST_SETTLES = 8
+_LONGEST_SETTLES = 12
+_STOPS_PROCESS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,11 +37,20 @@ class Suspicion:
     """The history of a branch that has not passed.
 
     events: its length.
-    digest: its digest.
+    digest: that of its events, except for the faults. Their numbers differ in a spec that leaves some out.
     """
 
     events: int
     digest: str
+
+    @classmethod
+    def of(cls, events: Sequence[Event]) -> Self:
+        """Return the suspicion against this history."""
+        return cls(len(events), digest(event for event in events if event.type != FAULT))
+
+    def is_repeated_by(self, events: Sequence[Event]) -> bool:
+        """Return whether this history begins with the suspected one."""
+        return self == self.of(events[: self.events])
 
 
 class Trunk:
@@ -49,12 +62,23 @@ class Trunk:
         self._checkers = CheckerSet(self._execution.header)
         self._checked = 0
 
+    @property
+    def now_us(self) -> int:
+        """The virtual time that it has reached."""
+        return self._execution.cluster.now_us
+
     def try_branch(self, plan: Plan) -> Trace | Suspicion:
         """Continue a copy with the plan's faults. Return its trace if it passes. Raises ForkError."""
         if not forking.CAN_FORK:
             return Trunk(self.spec)._advanced_to(plan)._continue(plan)
         tried: Trace | Suspicion = forking.run_in_fork(self._advanced_to(plan)._continue_in_fork, plan)
         return tried
+
+    def follow(self, plan: Plan) -> Trace | Suspicion:
+        """Continue the trunk itself with a plan that leaves out no fault. Its `spec` has that plan afterwards."""
+        followed = self._advanced_to(plan)._continue(plan)
+        self.spec = plan.applied_to(self.spec)
+        return followed
 
     def trace(self) -> Trace | Suspicion:
         """Run to the heal without checks, and return what has happened. Only a crash raises a suspicion."""
@@ -80,6 +104,8 @@ class Trunk:
         return self._continue(plan)
 
     def _continue(self, plan: Plan) -> Trace | Suspicion:
+        for place in plan.left_out:
+            self._execution.injector.leave_out(place)
         self._execution.add_faults(plan.faults)
         if plan.operations:
             self._execution.load_clients(plan.applied_to(self.spec).workload or ())
@@ -87,8 +113,7 @@ class Trunk:
         return tracer.finish() if self._passes_until_settled(plan) else self._suspicion()
 
     def _suspicion(self) -> Suspicion:
-        events = self._execution.recorder.events
-        return Suspicion(len(events), digest(events))
+        return Suspicion.of(self._execution.recorder.events)
 
     def _passes_until_settled(self, plan: Plan) -> bool:
         """Run until no added fault has been active for `plan.settle_us`. Return whether the checkers found nothing."""
@@ -106,7 +131,9 @@ class Trunk:
             own = [index for index in execution.injector.fired if index >= first_added]
             if len(own) > fired or any(map(execution.injector.is_active, own)):
                 # An added fault has just begun or still lasts, so the wait starts again.
-                end_us = now_us + settle_us
+                begun = [plan.faults[index - first_added] for index in own[fired:]]
+                has_stopped = any(has_trait(fault.kind, _STOPS_PROCESS) for fault in begun)
+                end_us = max(end_us, now_us + settle_us + (plan.notice_us if has_stopped else 0))
                 fired = len(own)
         self._check()
         return not self._checkers.violated() and not self._checkers.has_crashed

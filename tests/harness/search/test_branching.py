@@ -18,8 +18,9 @@ from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search.branching import focus, planner
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, handovers
-from fencepost.harness.search.branching.planner import Plan
+from fencepost.harness.search.branching.plan import Plan, later_faults
 from fencepost.harness.search.branching.rarity import COMMON_SEEDS, LAG, MOST_LAG, Rarity, last_known_seed
+from fencepost.harness.search.branching.tactics import Tactic
 from fencepost.harness.search.branching.trace import Trace, Tracer
 from fencepost.harness.search.branching.trunk import Suspicion, Trunk
 from fencepost.harness.search.campaign import run_campaign
@@ -29,7 +30,7 @@ from fencepost.harness.search.seed import simulate_seed, store_runs
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import FencepostError
-from fencepost.histories.recorder import Recorder, digest
+from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
@@ -169,7 +170,7 @@ def test_a_copy_has_the_history_of_its_spec(monkeypatch):
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
     suspicion = Trunk(spec).try_branch(Plan(HandoverKind.CONTROLLER, [fault], 400_000))
     assert whole.events[suspicion.events].time_us > 2_300_000
-    assert suspicion.digest == digest(whole.events[: suspicion.events])
+    assert suspicion.is_repeated_by(whole.events)
 
 
 def test_a_fault_at_the_instant_of_an_event_comes_first_in_a_copy_too(monkeypatch):
@@ -178,7 +179,7 @@ def test_a_fault_at_the_instant_of_an_event_comes_first_in_a_copy_too(monkeypatc
     plan = Plan(HandoverKind.CONTROLLER, [Fault("pause", 100_000, at_us, target="broker")], 400_000)
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
     suspicion = Trunk(own.spec).try_branch(plan)
-    assert suspicion.digest == digest(run(plan.applied_to(own.spec)).events[: suspicion.events])
+    assert suspicion.is_repeated_by(run(plan.applied_to(own.spec)).events)
 
 
 @pytest.mark.parametrize("turn", [focus.on_metadata, partial(focus.on_partition, partition="orders-1")])
@@ -190,8 +191,60 @@ def test_a_copy_with_other_operations_has_the_history_of_its_spec(turn, monkeypa
     check_spec(branch, "the branch")
     monkeypatch.setattr(CheckerSet, "has_crashed", True)
     suspicion = Trunk(spec).try_branch(plan)
-    assert suspicion.digest == digest(run(branch).events[: suspicion.events])
+    assert suspicion.is_repeated_by(run(branch).events)
     assert suspicion != Trunk(spec).try_branch(replace(plan, operations={}))
+
+
+def test_later_faults_are_left_out_unless_an_earlier_one_refers_to_them():
+    schedule = [
+        Fault("pause", 900, 100, until=Trigger("fault:began", after="next"), draws=0),
+        Fault("kill", 1, 300, name="next", draws=1),
+        Fault("kill", 1, 400, draws=2),
+        Fault("kill", 1, at_point=Trigger("raft.became-leader"), draws=3),
+    ]
+    fired_us = {0: 100, 1: 300, 2: 400}
+    assert [later_faults(schedule, fired_us, time_us) for time_us in (99, 100, 400)] == [{0, 1, 2, 3}, {2, 3}, {3}]
+    assert not later_faults([*schedule, Fault("kill", 1, 500)], fired_us, 100)
+
+
+def test_a_copy_without_later_faults_and_a_trunk_with_a_sequel_have_the_histories_of_their_specs(monkeypatch):
+    spec = begin_search_run(replace(SMALL, draw_from="all", duration_us=6_000_000)).spec
+    planning = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans"))
+    plan = planning.plans(4)[0]
+    monkeypatch.setattr(CheckerSet, "has_crashed", True)
+    suspicion = Trunk(spec).try_branch(plan)
+    assert suspicion.is_repeated_by(run(plan.applied_to(spec)).events)
+    assert suspicion != Trunk(spec).try_branch(replace(plan, left_out=frozenset()))
+
+    trunk = Trunk(plan.applied_to(spec))
+    suspicion = trunk.follow(planning.sequel(trunk.spec, 4_000_000))
+    assert suspicion.is_repeated_by(run(trunk.spec).events)
+    assert planning.sequel(trunk.spec, 5_900_000) is None
+
+
+def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
+    spec = begin_search_run(replace(SMALL, faults=[])).spec
+    crash, pause = (
+        Plan(HandoverKind.CONTROLLER, [Fault(kind, 1000, 1_000_000, target="broker")], 400_000, notice_us=900_000)
+        for kind in ("kill", "pause")
+    )
+    assert Trunk(spec).try_branch(crash).to_us - Trunk(spec).try_branch(pause).to_us == 900_000
+
+
+@pytest.mark.parametrize(
+    ("kind", "tactic", "check"),
+    [
+        (HandoverKind.PARTITION_LEADER, Tactic.RELAPSE, "controller.replication_control.is_other_incarnation"),
+        (HandoverKind.PARTITION_LEADER, Tactic.RELAPSE, "controller.replication_control.is_stale_broker_epoch"),
+        (HandoverKind.CONTROLLER, Tactic.OVERSLEEP, "controller.replication_control.error_for_epochs_ahead"),
+        (HandoverKind.TRANSACTION_COORDINATOR, Tactic.REPEAT, "broker.partition_producers.is_coordinator_fenced"),
+    ],
+)
+def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tactic, check, monkeypatch):
+    monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
+    spec = begin_search_run(RunSpec(0, faults=[], duration_us=8_000_000, workload_kind="transactions")).spec
+    plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(12), Trunk(spec)
+    assert any(trunk.try_branch(plan).refusals[check] for plan in plans)
 
 
 def test_a_branch_keeps_the_users_acks_and_operations():

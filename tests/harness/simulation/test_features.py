@@ -35,6 +35,11 @@ def test_some_zookeeper_seeds_have_transactions_and_others_keep_offsets_there():
     assert [spec.seed for spec in specs if spec.consumer_config.get("offsets.storage") == "zookeeper"] == [15]
 
 
+def test_some_migrations_have_transactions():
+    specs = [RunSpec(seed, "migration", draws_cluster=True) for seed in range(25)]
+    assert [spec.seed for spec in specs if uses_transactions(spec)] == [12, 19, 22]
+
+
 def test_a_feature_yields_to_the_consumers_that_a_bug_or_the_workload_needs():
     assert not uses_transactions(RunSpec(12, "zk", bugs=("ZK-OFFSETS",), draws_cluster=True))
     for needs in ({"bugs": ("ZK-OFFSETS",)}, {"workload_kind": "transactions"}):

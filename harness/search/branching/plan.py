@@ -1,0 +1,59 @@
+"""How a branch differs from the run that it copies: the faults that it adds and leaves out, and its clients' work."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from fencepost.harness.search.branching import focus
+from fencepost.harness.search.branching.handovers import HandoverKind
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.reading import references
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """A branch that is to be tried.
+
+    kind: the handover that its faults meet or cause.
+    faults: those that it adds to the run.
+    settle_us: how long it goes on after them.
+    operations: what its clients do meanwhile instead of their routine.
+    notice_us: how long the others take to notice a crash. A shorter one has most of its effects only then.
+    left_out: the positions of the run's faults that it does without. None of them fires before it begins.
+    """
+
+    kind: HandoverKind
+    faults: Sequence[Fault]
+    settle_us: int
+    operations: focus.Replacements = field(default_factory=dict)
+    notice_us: int = 0
+    left_out: frozenset[int] = frozenset()
+
+    @property
+    def begin_us(self) -> int:
+        """The time from which it can differ from the run."""
+        return min(fault.begin_us for fault in self.faults)
+
+    def applied_to(self, spec: RunSpec) -> RunSpec:
+        """Return the branch's spec, given that of the run."""
+        kept = [fault for place, fault in enumerate(spec.faults or ()) if place not in self.left_out]
+        faults = [*kept, *(fault.to_data() for fault in self.faults)]
+        workload = [self.operations.get(place, one) for place, one in enumerate(spec.workload or ())]
+        return replace(spec, faults=faults, workload=workload)
+
+
+def later_faults(schedule: Sequence[Fault], fired_us: Mapping[int, int], time_us: int) -> frozenset[int]:
+    """Return the positions of the faults that a run can do without, and still be the same up to this time.
+
+    fired_us: when each fault fired, by its position.
+    """
+    if any(fault.draws is None for fault in schedule):
+        return frozenset()  # a hand-written fault takes its random choices from its position
+    places = {fault.name: place for place, fault in enumerate(schedule)}
+    needed = [place for place, at_us in fired_us.items() if at_us <= time_us]
+    unneeded = set(range(len(schedule)))
+    while needed:
+        if (place := needed.pop()) in unneeded:
+            unneeded.remove(place)
+            needed += [places[name] for _, name in references(schedule[place])]
+    return frozenset(unneeded)
