@@ -126,7 +126,9 @@ class Disruptions(BaseChecker):
     @handles()
     def _on_renounced(self, event: ev.ControllerRenounced) -> None:
         claim = self.state.timeline.last(event.index, ev.ControllerClaimed, node=event.node)
-        if claim is not None and event.time_us - claim.time_us >= self._election_us and self._is_settled(event):
+        # Several successors can have come and gone before a controller learns that its session has expired.
+        is_settled = self._is_settled(event, event.node)
+        if claim is not None and event.time_us - claim.time_us >= self._election_us and is_settled:
             self._report(event, f"the active controller {event.node} resigned", event.node, claim.index)
         else:
             self.compared(NEEDLESS)

@@ -105,6 +105,17 @@ def test_a_preferred_election_and_a_reassignment_are_allowed(fields: dict[str, A
     assert broken(history) == []
 
 
+@pytest.mark.parametrize(("hit", "is_wrong"), [(1, False), (1006, True)])
+def test_a_fault_on_a_controller_explains_its_resignation_after_two_successors(hit: int, is_wrong: bool) -> None:
+    history = cluster("zk")
+    history.fault("slow-node", {"nodes": [hit], "duration_us": 1_000_000}, at_us=5_000_000)
+    history.now_us = 7_000_000
+    for successor in (2, 3):
+        history.observe("controller-claimed", successor, {})
+    history.observe("controller-renounced", 1, {})
+    assert broken(history) == ["NoNeedlessDisruption"] * is_wrong
+
+
 def test_a_member_that_has_stopped_may_be_expelled() -> None:
     history = cluster("kraft")
     history.observe("group-heartbeats", 1001, {"member": "m", "sending": False}, key="g")
