@@ -20,15 +20,16 @@ from fencepost.nemesis.generators.steps.choices import (
     MILLISECOND_US,
     at,
     brief_us,
+    cut_from_peers,
     fault_of,
     kind_with,
     opt_in_kinds,
     outlasting_us,
     small_count,
+    stop_of,
 )
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
-from fencepost.nemesis.kinds.traffic import HoldMessage
 from fencepost.nemesis.sequences.kraft import HERE, Target, hit_by
 
 #: A handover takes a few messages and fsyncs, whatever the timeouts are.
@@ -93,7 +94,7 @@ def _succession_in_quorum(context: Context) -> list[Fault]:
     # The first leader is cut off as it writes, or just before it gets the request.
     trigger, target = rng.choice(((at(context, group.takeover[-2], on=group.member), HERE), (None, group.leader)))
     for _ in range(rng.between(3, 6)):
-        cut = _cut_from_peers(context.after(*cuts), trigger, target, 4 * context.timeout_us)
+        cut = cut_from_peers(context.after(*cuts), trigger, target, 4 * context.timeout_us)
         later = context.after(*cuts, cut)
         cuts.append(replace(cut, until=Trigger(FAULT_BEGAN, after=later.next_name)))
         trigger, target = at(later, rng.choice(points), on={**group.member, "but": cut.name}), HERE
@@ -104,7 +105,7 @@ def _succession_by_operator(context: Context) -> list[Fault]:
     """The first leader stays cut off from its peers. An operator moves the role before anybody has noticed that."""
     rng, beat_us = context.rng, context.timing.replica_lag_us // 8
     beats = _beats(context, beat_us, rng.between(2, 5))
-    cut = _cut_from_peers(context, None, context.group.leader, (len(beats) + 1) * beat_us)
+    cut = cut_from_peers(context, None, context.group.leader, (len(beats) + 1) * beat_us)
     return [cut, *(fault for beat in beats for fault in _move(beat))]
 
 
@@ -114,12 +115,12 @@ def attrition(context: Context) -> list[Fault]:
     beat_us = rng.between(context.timeout_us // 6, context.timeout_us * 2 // 3)
     first, second, _, last = _beats(context, beat_us, 4)
     faults = [
-        _restart(first, group.follower, beat_us + rng.below(beat_us)),
-        _restart(second, {**group.follower, "but": first.next_name}, rng.between(beat_us // 8, beat_us)),
+        stop_of(first, group.follower, beat_us + rng.below(beat_us)),
+        stop_of(second, {**group.follower, "but": first.next_name}, rng.between(beat_us // 8, beat_us)),
     ]
     behind = rng.weighted(((group.leader, 2), (hit_by(first.next_name), 1), (hit_by(second.next_name), 1)))
-    cut = _cut_from_peers(second.after(*faults), None, behind, 2 * beat_us + context.timeout_us)
-    return [*faults, cut, _restart(last, group.leader, rng.between(beat_us, context.timeout_us * 3 // 2))]
+    cut = cut_from_peers(second.after(*faults), None, behind, 2 * beat_us + context.timeout_us)
+    return [*faults, cut, stop_of(last, group.leader, rng.between(beat_us, context.timeout_us * 3 // 2))]
 
 
 def absence(context: Context) -> list[Fault]:
@@ -136,42 +137,6 @@ def absence(context: Context) -> list[Fault]:
     kinds = cycle(("create-topic", "delete-topic"))
     filling = [Fault(next(kinds), 0, beat.at_us, topic=_FILLING_TOPIC) for beat in beats]
     return [*next(work)(context), away, *next(work)(misses), *filling]
-
-
-def relapse(context: Context) -> list[Fault]:
-    """Restart a follower, and hold a message that takes it back. Meanwhile it restarts again, or the sender does."""
-    rng, group = context.rng, context.group
-    first = _restart(context, group.follower, brief_us(context))
-    context = context.after(first)
-    sent = at(context, SENT + rng.choice(group.rejoining))
-    hold = Fault(HoldMessage.name, 3 * context.timeout_us, None, sent, dict(HERE), name=context.next_name)
-    context = context.after(hold)
-    target = hit_by(str(rng.choice((first, hold)).name))
-    again = _restart(context, target, brief_us(context), at(context, FAULT_BEGAN, delay_us=MILLISECOND_US))
-    back = Trigger("broker.became-follower", delay_us=rng.below(context.timeout_us), by=again.name, after=again.name)
-    return [first, replace(hold, until=back), again]
-
-
-def oversleeping(context: Context) -> list[Fault]:
-    """Pause the leader while its successor makes changes. It wakes up to requests from nodes that know more than it."""
-    rng, group = context.rng, context.group
-    duration_us = rng.between(context.timeout_us * 3 // 2, context.timeout_us * 5 // 2)
-    # The first restart opens connections to the leader, on which the requests after the second one go out.
-    first = _restart(context, group.follower, brief_us(context))
-    later = replace(context, at_us=context.at_us + context.timeout_us * 7 // 4)
-    pause = fault_of(later, "pause", None, group.leader, duration_us)
-    return [first, pause, _restart(later.after(pause), hit_by(context.next_name), brief_us(context))]
-
-
-def _cut_from_peers(context: Context, trigger: Trigger | None, target: Target, duration_us: int) -> Fault:
-    cut = fault_of(context, "cut-roles", trigger, target, duration_us)
-    return replace(cut, others=context.group.peers, direction=None)
-
-
-def _restart(context: Context, target: Target, duration_us: int, trigger: Trigger | None = None) -> Fault:
-    """Shut a node down, or crash it."""
-    name = context.rng.choice(("shutdown", kind_with(context, (CRASH,))))
-    return fault_of(context, name, trigger, target, duration_us)
 
 
 def _beats(context: Context, beat_us: int, number: int) -> list[Context]:
@@ -225,7 +190,7 @@ def _move(context: Context, trigger: Trigger | None = None) -> list[Fault]:
         cut = fault_of(context, "cut-roles", trigger, context.group.leader, 2 * context.timing.fetch_timeout_us)
         return [replace(cut, others="controllers")]
     duration_us = rng.between(context.timeout_us // 8, context.timeout_us * 5 // 4)
-    return [_restart(context, context.group.leader, duration_us, trigger)]
+    return [stop_of(context, context.group.leader, duration_us, trigger)]
 
 
 def _move_at_work(context: Context) -> list[Fault]:
@@ -254,6 +219,13 @@ def _break_connections(context: Context) -> list[Fault]:
     ]
 
 
+def _break_election(context: Context) -> list[Fault]:
+    """Break the connections of some members at a step of the next election, so that they do not learn who has won."""
+    group = context.group
+    trigger = at(context, context.rng.choice(group.election))
+    return [Fault("reset", 0, None, trigger, dict(group.member), others=group.upstream) for _ in range(3)]
+
+
 def _block_follower(context: Context) -> list[Fault]:
     return [_blocked(context, context.group.follower, outlasting_us(context))]
 
@@ -265,7 +237,7 @@ def _expire_session(context: Context) -> list[Fault]:
 def _restart_broker(context: Context) -> list[Fault]:
     if context.timing.side == "zk" and not context.timing.is_migration and context.rng.chance(1, 2):
         return _expire_session(context)
-    return [_restart(context, {"role": "broker"}, outlasting_us(context) // 2)]
+    return [stop_of(context, {"role": "broker"}, outlasting_us(context) // 2)]
 
 
 def _restart_follower(context: Context) -> list[Fault]:
@@ -277,6 +249,7 @@ _WAYS: tuple[tuple[Generator, int], ...] = ((_move, 1), (_move_at_work, 1), (_mo
 _DELAYS: tuple[tuple[Generator, int], ...] = (
     (steps.hold_message, 4),
     (_break_connections, 3),
+    (_break_election, 3),
     (_block_follower, 3),
     (steps.lag, 2),
 )

@@ -65,7 +65,7 @@ class Group:
     healthy group passes the last two again and again. rejoined: the point at which a follower is back.
     steps: the points that mark progress or a change of state.
     messages: the types of its messages. requests: the kinds of fault with which an operator gives it work.
-    rejoining: the types of message with which a restarted follower is taken back.
+    restarting: the types of message with which a follower leaves and is taken back.
     commands: the types of the leader's requests that a successor sends again.
     inner: the points between the steps of its operations. loading: those at which a new leader reads its state.
     Only coordinators have these two. A point or message that is listed several times is chosen more often.
@@ -86,7 +86,7 @@ class Group:
     requests: tuple[str, ...] = _CHANGES
     inner: tuple[str, ...] = ()
     loading: tuple[str, ...] = ()
-    rejoining: tuple[str, ...] = ()
+    restarting: tuple[str, ...] = ()
     commands: tuple[str, ...] = ()
 
     @property
@@ -148,6 +148,7 @@ def quorum(timing: FaultTiming, partition: str) -> Group:
             "raft.appended",
             tuple(step for step in _steps(timing, "raft.", "raft-state", "raft-truncate") if "voters" not in step),
             _weighted(*events.RAFT_MESSAGES),
+            commands=("VoteRequest", "BeginQuorumEpochRequest"),
         )
     return Group(
         partition,
@@ -162,6 +163,7 @@ def quorum(timing: FaultTiming, partition: str) -> Group:
         "zookeeper.following",
         _steps(timing, "zookeeper.", "zk-state", "zk-snapshot"),
         events.ZAB_MESSAGES,
+        commands=("LeaderInfo", "NewLeader"),
     )
 
 
@@ -182,7 +184,7 @@ def controller(timing: FaultTiming, partition: str) -> Group:
             "controller.registered-broker",
             _steps(timing, "controller.", "broker-state", "node-started", "controller-renounced"),
             _weighted(*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES),
-            rejoining=("BrokerRegistrationRequest", "AlterPartitionRequest"),
+            restarting=("BrokerRegistrationRequest", "AlterPartitionRequest"),
         )
     return Group(
         partition,
@@ -198,7 +200,12 @@ def controller(timing: FaultTiming, partition: str) -> Group:
         (*_steps(timing, "controller.", "broker-list", "zk-session-expired"), "broker.registered"),
         (*events.ZK_CONTROLLER_MESSAGES, *events.SESSION_MESSAGES, "AdminRequest", "EnvelopeRequest"),
         (*_CHANGES, "delete-controller"),
-        rejoining=("UpdateMetadataRequest", "LeaderAndIsrRequest", "AlterPartitionRequest"),
+        restarting=(
+            "ControlledShutdownRequest",
+            "ControlledShutdownRequest",
+            "LeaderAndIsrRequest",
+            "AlterPartitionRequest",
+        ),
         commands=_CONTROL_REQUESTS,
     )
 
@@ -219,7 +226,7 @@ def replicas(timing: FaultTiming, partition: str) -> Group:
         _steps(timing, "broker.", "broker-state"),
         (*events.REPLICATION_MESSAGES, *events.REPLICATION_MESSAGES, *events.RECORD_MESSAGES),
         ("elect-leader", "reassign-partition", "alter-config"),
-        rejoining=("AlterPartitionRequest",),
+        restarting=("AlterPartitionRequest",),
     )
 
 

@@ -28,7 +28,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import SENT
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.generators.bursts import absence, attrition, backlog, churn, oversleeping, relapse, succession
+from fencepost.nemesis.generators.bursts import absence, attrition, backlog, churn, succession
 from fencepost.nemesis.generators.continuations import (
     SLACK_US,
     Moment,
@@ -42,6 +42,7 @@ from fencepost.nemesis.generators.continuations import (
 )
 from fencepost.nemesis.generators.generator import Context, Generator, length_us, mix
 from fencepost.nemesis.generators.registry import AT_COORDINATORS
+from fencepost.nemesis.generators.returns import comeback, oversleeping, relapse
 from fencepost.nemesis.generators.selection import further_kinds, only_kinds
 from fencepost.nemesis.generators.swarm import by_effect
 from fencepost.nemesis.schedule.reading import fault_from_data, renamed
@@ -72,6 +73,7 @@ _UNAIMED: dict[Tactic, Generator] = {
     Tactic.ABSENCE: absence,
     Tactic.RELAPSE: relapse,
     Tactic.OVERSLEEP: oversleeping,
+    Tactic.COMEBACK: comeback,
     Tactic.STEP: mix(*((entry.generate, entry.weight) for entry in AT_COORDINATORS)),
 }
 #: Sent messages, by their type and the roles of their sender and receiver.

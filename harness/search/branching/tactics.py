@@ -24,10 +24,12 @@ class Tactic(Enum):
     ATTRITION = auto()
     #: Keep a follower away until it needs a snapshot.
     ABSENCE = auto()
-    #: Restart a node while a follower is being taken back.
+    #: Let a message about a follower's restart outlast another restart.
     RELAPSE = auto()
     #: Pause a leader while its successor makes changes.
     OVERSLEEP = auto()
+    #: Let a quorum's former leader return in the middle of its successor's takeover.
+    COMEBACK = auto()
     #: Deliver a leader's request just after its successor has repeated it.
     REPEAT = auto()
     #: Hit a coordinator or its client between the steps of an operation.
@@ -38,14 +40,14 @@ class Tactic(Enum):
 Tactics = dict[Tactic, int]
 
 _EVERYWHERE = {Tactic.HIT: 5, Tactic.OUTDATE: 7, Tactic.INTERRUPT: 2, Tactic.CHURN: 4, Tactic.BACKLOG: 3}
-IN_QUORUM = _EVERYWHERE | {Tactic.SUCCESSION: 4, Tactic.ABSENCE: 1}
+IN_QUORUM = _EVERYWHERE | {Tactic.SUCCESSION: 4, Tactic.ABSENCE: 1, Tactic.COMEBACK: 3}
 AT_CONTROLLER = _EVERYWHERE | {
     Tactic.OVERTAKE: 6,
     Tactic.ABSENCE: 1,
-    Tactic.RELAPSE: 1,
-    Tactic.OVERSLEEP: 2,
+    Tactic.RELAPSE: 2,
+    Tactic.OVERSLEEP: 3,
     Tactic.REPEAT: 2,
 }
-AMONG_REPLICAS = _EVERYWHERE | {Tactic.SUCCESSION: 3, Tactic.ATTRITION: 5, Tactic.RELAPSE: 3}
+AMONG_REPLICAS = _EVERYWHERE | {Tactic.SUCCESSION: 3, Tactic.ATTRITION: 5, Tactic.RELAPSE: 2}
 AT_COORDINATOR = _EVERYWHERE | {Tactic.OUTDATE: 8, Tactic.STEP: 8, Tactic.REPEAT: 6}
 IN_MIGRATION = _EVERYWHERE | {Tactic.OVERTAKE: 10, Tactic.BACKLOG: 6, Tactic.REPEAT: 2}

@@ -1,6 +1,7 @@
 """The random choices that all steps share: how long a fault lasts, when it begins, whom it hits, and its kind."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -170,6 +171,18 @@ def fault_of(context: Context, name: str, trigger: Trigger | None, target: Targe
     return Fault(
         name, at_us=context.at_us if trigger is None else None, at_point=trigger, name=context.next_name, **fields
     )
+
+
+def cut_from_peers(context: Context, trigger: Trigger | None, target: Target, duration_us: int) -> Fault:
+    """Cut a node off from the other members of the group, in both directions."""
+    cut = fault_of(context, "cut-roles", trigger, target, duration_us)
+    return replace(cut, others=context.group.peers, direction=None)
+
+
+def stop_of(context: Context, target: Target, duration_us: int, trigger: Trigger | None = None) -> Fault:
+    """Shut a node down, or crash it."""
+    name = context.rng.choice(("shutdown", kind_with(context, (CRASH,))))
+    return fault_of(context, name, trigger, target, duration_us)
 
 
 def any_fault(context: Context, effects: Sequence[str], trigger: Trigger | None, target: Target) -> list[Fault]:

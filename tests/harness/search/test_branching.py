@@ -238,11 +238,14 @@ def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
         (HandoverKind.PARTITION_LEADER, Tactic.RELAPSE, "controller.replication_control.is_stale_broker_epoch"),
         (HandoverKind.CONTROLLER, Tactic.OVERSLEEP, "controller.replication_control.error_for_epochs_ahead"),
         (HandoverKind.TRANSACTION_COORDINATOR, Tactic.REPEAT, "broker.partition_producers.is_coordinator_fenced"),
+        (HandoverKind.ZOOKEEPER_LEADER, Tactic.COMEBACK, "zookeeper.leader.is_ahead_of_leader"),
+        (HandoverKind.CONTROLLER, Tactic.RELAPSE, "zk_controller.broker_events.is_stale_shutdown"),
     ],
 )
 def test_a_tactic_reaches_a_fencing_check_that_random_faults_seldom_do(kind, tactic, check, monkeypatch):
     monkeypatch.setattr(planner.Planner, "_kind_and_tactic", lambda _: (kind, tactic))
-    spec = begin_search_run(RunSpec(0, faults=[], duration_us=8_000_000, workload_kind="transactions")).spec
+    mode = "zk" if check.startswith(("zookeeper.", "zk_")) else "kraft"
+    spec = begin_search_run(RunSpec(0, mode, faults=[], duration_us=8_000_000, workload_kind="transactions")).spec
     plans, trunk = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans")).plans(12), Trunk(spec)
     assert any(trunk.try_branch(plan).refusals[check] for plan in plans)
 
