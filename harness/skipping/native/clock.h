@@ -61,6 +61,7 @@ int poll_at_once(struct pollfd *files, nfds_t count);
 int epoll_until(int64_t due_ns, int file, struct epoll_event *events, int count, const sigset_t *mask);
 int epoll_at_once(int file, struct epoll_event *events, int count, const sigset_t *mask);
 void end_spin(void);
+void end_java_spin(void);
 bool is_to_cluster(int file);
 
 void on_wake_signal(int number);

@@ -163,6 +163,7 @@ int listen(int file, int backlog) {
 
 static void note_contact(int file, enum mark mark) {
     end_alone();
+    end_java_spin();
     if (!page || place_of(file) < 0 || (marks[file] != ASKED && marks[file] != ANSWERED)) return;
     page->contact_ns = now_ns();
     page->tasks[pid].asked_port = ports[file];

@@ -20,12 +20,13 @@ struct spin {
     int64_t began_cpu_ns, began_ns, rest_ns;
 };
 
-/* A read, a write, a wait or the waking of a thread ends the first. Java's loop wakes its heartbeat thread in every
- * turn and competes with it for a lock, so there only a wait that takes time does. */
+/* A read or a write ends both. A brief wait, or the waking of a thread, ends only the first: Java's loop wakes its
+ * heartbeat thread in every turn, and competes with it for a lock. */
 static __thread struct spin in_poll __attribute__((tls_model("initial-exec")));
 static __thread struct spin in_epoll __attribute__((tls_model("initial-exec")));
 
 void end_spin(void) { in_poll = (struct spin){0}; }
+void end_java_spin(void) { in_epoll = (struct spin){0}; }
 
 static int64_t cpu_ns(void) {
     struct timespec time;
