@@ -8,9 +8,9 @@ Each round has three steps:
 
 1. Try two thirds of its branches on the seed's own run.
 2. Make the branch with the rarest states the new trunk, and try the last third on that.
-3. Run that trunk to its end, with further faults up to the heal, the checks of recovery and the final reads.
+3. Run that trunk to its end, with more faults until the heal is near, the checks of recovery and the final reads.
 
-A branch that fails only raises a `Suspicion`. Its spec, which is the run's input with the further faults, is then run
+A branch that fails only raises a `Suspicion`. Its spec, which is the run's input as its `Plan` changes it, is then run
 from the start like any other, and that gives the verdict.
 """
 
@@ -89,7 +89,7 @@ class Explorer:
     def explore(self, branches: int) -> Explored:
         """Try up to this many branches."""
         if self._spec.mode == "migration" and not self._planner.can_aim_at(HandoverKind.MIGRATION_TAKEOVER):
-            self._leave_out_faults()
+            self._branch_calm_run()
         try:
             for left in range(branches, 0, -_ROUND):
                 if not self._is_over:
@@ -102,7 +102,7 @@ class Explorer:
     def _is_over(self) -> bool:
         return self._explored.failure is not None or self._explored.gap is not None
 
-    def _leave_out_faults(self) -> None:
+    def _branch_calm_run(self) -> None:
         """Branch the run without its faults instead. They often hold a migration up until after the heal."""
         calm = replace(self._spec, faults=[])
         trace = Trunk(calm).trace()
@@ -133,7 +133,7 @@ class Explorer:
 
     def _finish(self, trunk: Trunk, settled_us: int) -> Suspicion | None:
         """Run a trunk to its end. The time up to the heal must be simulated anyway, so it gets more faults."""
-        while plan := self._planner.sequel(trunk.spec, max(settled_us, trunk.now_us)):
+        while plan := self._planner.next_plan(trunk.spec, max(settled_us, trunk.now_us)):
             followed = trunk.follow(plan)
             if isinstance(followed, Suspicion):
                 return followed

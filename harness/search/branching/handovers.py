@@ -3,7 +3,6 @@
 The branching search copies a run at such a moment, and adds faults that hit the nodes which take part in it.
 """
 
-import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from enum import StrEnum
@@ -71,7 +70,7 @@ PROTOCOLS = {
     HandoverKind.PARTITION_LEADER: Protocol([groups.replicas], tactics.AMONG_REPLICAS, 8),
     HandoverKind.BROKER_EPOCH: Protocol([groups.controller], tactics.AT_CONTROLLER, 3),
     HandoverKind.GROUP_COORDINATOR: Protocol([groups.consumers], tactics.AT_COORDINATOR, 2),
-    HandoverKind.TRANSACTION_COORDINATOR: Protocol([groups.markers, groups.producers], tactics.AT_COORDINATOR, 6),
+    HandoverKind.TRANSACTION_COORDINATOR: Protocol([groups.markers, groups.producers], tactics.AT_COORDINATOR, 20),
     HandoverKind.ZOOKEEPER_LEADER: Protocol([groups.quorum], tactics.IN_QUORUM, 5, "zookeepers"),
     HandoverKind.ZOOKEEPER_SESSION: Protocol([groups.controller], tactics.AT_CONTROLLER, 2, "zookeepers"),
     HandoverKind.VOTER_SET: Protocol([groups.quorum], tactics.IN_QUORUM, 16, "controllers"),
@@ -100,13 +99,9 @@ _KINDS = {
 
 
 def weight_of(kind: HandoverKind, timing: FaultTiming) -> int:
-    """Return how often a kind is chosen in a run. Coordinators get more branches if its workload is about them."""
-    is_of_workload = kind == HandoverKind.TRANSACTION_COORDINATOR or (
-        kind == HandoverKind.REBALANCE and bool(timing.group_protocol)
-    )
-    # The odds that a seed's own faults hit only its coordinators, rounded up.
-    odds = math.ceil(timing.coordinators_percent / (100 - timing.coordinators_percent))
-    return PROTOCOLS[kind].weight * (odds if is_of_workload else 1)
+    """Return how often a kind is chosen in a run. Rebalances count more if the workload is written to test them."""
+    is_tested = kind == HandoverKind.REBALANCE and timing.group_protocol
+    return PROTOCOLS[kind].weight * (3 if is_tested else 1)
 
 
 def handovers(events: Iterable[Event]) -> list[Handover]:

@@ -32,7 +32,7 @@ class Plan:
     @property
     def begin_us(self) -> int:
         """The time from which it can differ from the run."""
-        return min(fault.begin_us for fault in self.faults)
+        return earliest_us(self.faults)
 
     def applied_to(self, spec: RunSpec) -> RunSpec:
         """Return the branch's spec, given that of the run."""
@@ -42,13 +42,20 @@ class Plan:
         return replace(spec, faults=faults, workload=workload)
 
 
+def earliest_us(faults: Sequence[Fault]) -> int:
+    """Return when the first of these faults can fire. One that waits for another is not the first."""
+    return min(fault.begin_us for fault in faults if fault.at_point is None or fault.at_point.after is None)
+
+
 def later_faults(schedule: Sequence[Fault], fired_us: Mapping[int, int], time_us: int) -> frozenset[int]:
     """Return the positions of the faults that a run can do without, and still be the same up to this time.
 
     fired_us: when each fault fired, by its position.
     """
-    if any(fault.draws is None for fault in schedule):
-        return frozenset()  # a hand-written fault takes its random choices from its position
+    # A hand-written fault takes its random choices from its position. And the checkers know of one beyond Kafka's
+    # guarantees in advance: without it, they would still check less.
+    if any(fault.draws is None or fault.beyond for fault in schedule):
+        return frozenset()
     places = {fault.name: place for place, fault in enumerate(schedule)}
     needed = [place for place, at_us in fired_us.items() if at_us <= time_us]
     unneeded = set(range(len(schedule)))

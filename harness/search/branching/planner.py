@@ -18,7 +18,7 @@ from dataclasses import replace
 
 from fencepost.harness.search.branching import focus
 from fencepost.harness.search.branching.handovers import PROTOCOLS, Handover, HandoverKind, weight_of
-from fencepost.harness.search.branching.plan import Plan, later_faults
+from fencepost.harness.search.branching.plan import Plan, earliest_us, later_faults
 from fencepost.harness.search.branching.tactics import Tactic
 from fencepost.harness.search.branching.trace import Trace
 from fencepost.harness.simulation.generation import fault_timing_of
@@ -121,7 +121,7 @@ class Planner:
         plans = [self._plan() for _ in range(number)]
         return sorted(filter(None, plans), key=lambda plan: plan.begin_us)
 
-    def sequel(self, spec: RunSpec, at_us: int) -> Plan | None:
+    def next_plan(self, spec: RunSpec, at_us: int) -> Plan | None:
         """Return further faults for a branch that has settled at this time, or None if the heal is near."""
         if at_us >= self._to_us:
             return None
@@ -141,7 +141,7 @@ class Planner:
             context = self._context(kind, None if handover is None else handover.key)
             faults = _UNAIMED[tactic](context) if is_early else self._faults(tactic, context, handover)
             if plan := self._plan_with(self._spec, kind, context, faults):
-                return self._undisturbed(plan, handover) if self._is_whole_run else plan
+                return self._undisturbed(plan, context, handover) if self._is_whole_run else plan
         return None
 
     def _kind_and_tactic(self) -> tuple[HandoverKind, Tactic]:
@@ -165,9 +165,11 @@ class Planner:
             notice_us=0 if context.group.is_quorum else context.timeout_us,
         )
 
-    def _undisturbed(self, plan: Plan, handover: Handover | None) -> Plan:
-        """Leave out the run's faults after the moment at which the plan aims."""
-        aim_us = max(plan.begin_us + SLACK_US, 0 if handover is None else handover.time_us)
+    def _undisturbed(self, plan: Plan, context: Context, handover: Handover | None) -> Plan:
+        """Leave out the run's faults after the plan's first, except for those that lead up to a handover nearby."""
+        aim_us = plan.begin_us + SLACK_US
+        if handover is not None and aim_us < handover.time_us < aim_us + 2 * context.timeout_us:
+            aim_us = handover.time_us
         return replace(plan, left_out=later_faults(self._schedule, self._trace.fired_us, aim_us))
 
     def _focus(self, context: Context, faults: Sequence[Fault]) -> focus.Replacements:
@@ -175,7 +177,7 @@ class Planner:
         rng, group = self._rng, context.group
         if rng.chance(1, 3):
             return {}
-        begin_us = min(fault.begin_us for fault in faults)
+        begin_us = earliest_us(faults)
         end_us = begin_us + length_us(replace(context, at_us=begin_us), faults) + rng.below(context.timeout_us)
         during_us = range(begin_us, min(end_us, self._to_us))
         # A controller looks after partitions too.

@@ -76,6 +76,7 @@ class Trunk:
 
     def follow(self, plan: Plan) -> Trace | Suspicion:
         """Continue the trunk itself with a plan that leaves out no fault. Its `spec` has that plan afterwards."""
+        assert not plan.left_out
         followed = self._advanced_to(plan)._continue(plan)
         self.spec = plan.applied_to(self.spec)
         return followed

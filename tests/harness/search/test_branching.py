@@ -205,9 +205,15 @@ def test_later_faults_are_left_out_unless_an_earlier_one_refers_to_them():
     fired_us = {0: 100, 1: 300, 2: 400}
     assert [later_faults(schedule, fired_us, time_us) for time_us in (99, 100, 400)] == [{0, 1, 2, 3}, {2, 3}, {3}]
     assert not later_faults([*schedule, Fault("kill", 1, 500)], fired_us, 100)
+    assert not later_faults([*schedule, Fault("wiped-disk", 1, 500, beyond=True, draws=4)], fired_us, 100)
 
 
-def test_a_copy_without_later_faults_and_a_trunk_with_a_sequel_have_the_histories_of_their_specs(monkeypatch):
+def test_a_branch_does_not_begin_with_a_fault_that_waits_for_another():
+    faults = [Fault("kill", 1, 300, name="first"), Fault("pause", 1, at_point=Trigger("fault:began", after="first"))]
+    assert Plan(HandoverKind.CONTROLLER, faults, 0).begin_us == 300
+
+
+def test_a_copy_without_later_faults_and_a_trunk_with_more_have_the_histories_of_their_specs(monkeypatch):
     spec = begin_search_run(replace(SMALL, draw_from="all", duration_us=6_000_000)).spec
     planning = planner.Planner(spec, Trunk(spec).trace(), Stream(0, "plans"))
     plan = planning.plans(4)[0]
@@ -217,9 +223,9 @@ def test_a_copy_without_later_faults_and_a_trunk_with_a_sequel_have_the_historie
     assert suspicion != Trunk(spec).try_branch(replace(plan, left_out=frozenset()))
 
     trunk = Trunk(plan.applied_to(spec))
-    suspicion = trunk.follow(planning.sequel(trunk.spec, 4_000_000))
+    suspicion = trunk.follow(planning.next_plan(trunk.spec, 4_000_000))
     assert suspicion.is_repeated_by(run(trunk.spec).events)
-    assert planning.sequel(trunk.spec, 5_900_000) is None
+    assert planning.next_plan(trunk.spec, 5_900_000) is None
 
 
 def test_a_branch_lasts_until_a_brief_crash_has_been_noticed():
